@@ -10,6 +10,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import command, plan_described_call
 from agent.core.errors import SlipwayError
@@ -72,7 +73,7 @@ def start_guests(request: StartRequest) -> Plan:
 
     def start_one(key: str) -> str:
         try:
-            power.start(*parse_guest_key(key), dry_run=False)
+            power.start(*parse_guest_key(key), ClusterSnapshot(), dry_run=False)
         except SlipwayError as error:
             return error.message
         return ""

@@ -138,16 +138,16 @@ def read_guest_activity(request: ActivityQuery) -> GuestActivity:
 
 
 @operation("guest.start", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
-def start_guest(request: StartRequest) -> Plan:
+def start_guest(request: StartRequest, cluster: ClusterSnapshot) -> Plan:
     """Start a guest, or have Pacemaker start it."""
-    return power.start(request.kind, request.name, dry_run=request.dry_run, wait=False)
+    return power.start(request.kind, request.name, cluster, dry_run=request.dry_run, wait=False)
 
 
 @operation("guest.stop", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
-def stop_guest(request: StopRequest) -> Plan:
+def stop_guest(request: StopRequest, cluster: ClusterSnapshot) -> Plan:
     """Stop a guest, or have Pacemaker stop it."""
     how = Shutdown(force=request.force, wait=False)
-    return power.stop(request.kind, request.name, how, dry_run=request.dry_run)
+    return power.stop(request.kind, request.name, how, cluster, dry_run=request.dry_run)
 
 
 @operation("guest.shut-down", role=Role.ROOT, changes=True)
@@ -200,10 +200,12 @@ def publish_vm_state(request: PublishRequest, cluster: ClusterSnapshot) -> None:
 
 
 @operation("guest.prepare-migration", role=Role.ROOT, changes=True)
-def prepare_ha_migration(request: MigrationOptionsRequest) -> tuple[str, ...]:
+def prepare_ha_migration(
+    request: MigrationOptionsRequest, cluster: ClusterSnapshot
+) -> tuple[str, ...]:
     """Prepare both nodes for Pacemaker's migration of a VM, and return the options to use."""
-    keep_diverged_disks(request.resource, request.node, ClusterSnapshot())
-    channel = prepare_channel(request.node, tunnelled=TUNNELLED in request.options)
+    keep_diverged_disks(request.resource, request.node, cluster)
+    channel = prepare_channel(request.node, cluster, tunnelled=TUNNELLED in request.options)
     return adapt_options(request.options, request.node, channel)
 
 

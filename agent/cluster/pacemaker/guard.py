@@ -115,25 +115,28 @@ def plan_cib_write(*argv: Argument, undo: tuple[str, ...] = ()) -> Command:
     return replace(command(*argv, undo=undo), guard=run_with_quorum_check)
 
 
-def add_pcs_fallback(write: Command, *words: str) -> Command:
+def add_pcs_fallback(write: Command, *words: str, ring: int | None = None) -> Command:
     """Let pcs make a write that Pacemaker refuses, because it also handles site-made elements."""
 
     def guard(call: Callable[[], object]) -> object:
         try:
-            return run_with_quorum_check(call)
+            return run_with_quorum_check(call, prepared_ring=ring)
         except CommandFailed:
             return run_with_quorum_check(lambda: run(["pcs", *words]))
 
     return replace(write, guard=guard)
 
 
-def plan_target_role(resource: str, *, started: bool) -> Command:
-    """Plan to have Pacemaker start or stop a resource. The step does not wait for that."""
+def plan_target_role(resource: str, *, started: bool, ring: int | None = None) -> Command:
+    """Plan to have Pacemaker start or stop a resource. The step does not wait for that.
+
+    ring: the `prepared_ring` of `run_with_quorum_check`.
+    """
     role = ("target-role", "--parameter-value", "Started" if started else "Stopped")
     argv = ("crm_resource", "--resource", resource, "--meta", "--set-parameter", *role)
     # crm_resource refuses if several sets of attributes have a role.
     verb = "enable" if started else "disable"
-    return add_pcs_fallback(plan_cib_write(*argv), "resource", verb, resource)
+    return add_pcs_fallback(plan_cib_write(*argv), "resource", verb, resource, ring=ring)
 
 
 def read_membership() -> Membership | None:

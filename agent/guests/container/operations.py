@@ -204,18 +204,18 @@ def _locate_power(request: ContainerRequest) -> str:
 @operation(
     "container.start", role=Role.OPERATOR, changes=True, locate=_locate_power, scope=CONTAINER
 )
-def boot_container(request: ContainerRequest) -> Plan:
+def boot_container(request: ContainerRequest, cluster: ClusterSnapshot) -> Plan:
     """Start a container, and wait until its init is running."""
-    return start("container", request.name, dry_run=request.dry_run)
+    return start("container", request.name, cluster, dry_run=request.dry_run)
 
 
 @operation(
     "container.stop", role=Role.OPERATOR, changes=True, locate=_locate_power, scope=CONTAINER
 )
-def shut_down_container(request: StopRequest) -> Plan:
+def shut_down_container(request: StopRequest, cluster: ClusterSnapshot) -> Plan:
     """Shut down a container, and wait until it has stopped."""
     how = Shutdown(request.force, request.timeout, request.force_after_timeout)
-    return stop("container", request.name, how, dry_run=request.dry_run)
+    return stop("container", request.name, how, cluster, dry_run=request.dry_run)
 
 
 @operation(
@@ -234,17 +234,17 @@ def reboot_container(request: RebootRequest, cluster: ClusterSnapshot) -> Plan:
 @operation(
     "container.suspend", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
 )
-def suspend_container(request: ContainerRequest) -> Plan:
+def suspend_container(request: ContainerRequest, cluster: ClusterSnapshot) -> Plan:
     """Freeze a container's processes. They keep their memory."""
-    return suspend("container", request.name, suspended=True, dry_run=request.dry_run)
+    return suspend("container", request.name, cluster, suspended=True, dry_run=request.dry_run)
 
 
 @operation(
     "container.resume", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
 )
-def resume_container(request: ContainerRequest) -> Plan:
+def resume_container(request: ContainerRequest, cluster: ClusterSnapshot) -> Plan:
     """Let a suspended container continue."""
-    return suspend("container", request.name, suspended=False, dry_run=request.dry_run)
+    return suspend("container", request.name, cluster, suspended=False, dry_run=request.dry_run)
 
 
 @operation(
@@ -330,7 +330,7 @@ def roll_back_to_snapshot(request: RollbackRequest, cluster: ClusterSnapshot) ->
     """Roll a container's disks back to a snapshot. Its settings stay as they are."""
     done = _roll_back(request, cluster)
     if request.start:
-        done += start("container", request.name, dry_run=request.dry_run)
+        done += start("container", request.name, cluster, dry_run=request.dry_run)
     return done
 
 
@@ -340,7 +340,9 @@ def _roll_back(request: RollbackRequest, cluster: ClusterSnapshot) -> Plan:
             # The rollback is planned first, so that an impossible one does not stop the container.
             stopped = replace(container.seen, state=STOPPED)
             later = plan.plan_rollback(stopped, request.snapshot, container.volumes)
-            killed = _apply(request, plan_stop("container", request.name, Shutdown(force=True)))
+            killed = _apply(
+                request, plan_stop("container", request.name, Shutdown(force=True), cluster)
+            )
             if request.dry_run:
                 return killed + _apply(request, later)
             cluster.refresh()

@@ -16,7 +16,7 @@ HA_SECONDS = {"started": 240, "stopped": 960}
 def plan_reboot(container: Container, how: Shutdown = Shutdown()) -> list[Command]:
     """Plan to stop and start a running container, which applies all pending changes."""
     check_state(container, "RUNNING")
-    return [*power.plan_restart("container", container.name, how)]
+    return [*power.plan_restart("container", container.name, how, container.cluster)]
 
 
 def check_state(container: Container, wanted: str) -> None:

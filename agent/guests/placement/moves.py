@@ -17,13 +17,14 @@ from agent.node.guest_lock import lock_guest
 from agent.ownership.keys import parse_guest_key
 
 
-def check_move(key: str, node: str, *, others_follow: bool = False) -> None:
+def check_move(
+    key: str, node: str, cluster: ClusterSnapshot, *, others_follow: bool = False
+) -> None:
     """Raise SlipwayError if a strict rule forbids a migration, and warn of a broken preference.
 
     others_follow: the caller will also move the guests that must stay together with this one.
     """
     name = parse_guest_key(key)[1]
-    cluster = ClusterSnapshot()
     state = read_state(read_rules(cluster), cluster) if has_rules(name, cluster) else None
     # The migration itself reports these cases.
     if not state or node not in state.layout.hosts or state.layout.places.get(key, node) == node:
@@ -47,7 +48,7 @@ def check_move(key: str, node: str, *, others_follow: bool = False) -> None:
         # Pacemaker would restart a guest that cannot move, and abort its backup.
         with lock_guest(other, "migration", skip=IS_DRY_RUN.get()):
             if kind == "vm":
-                migrate_guest(other, node, local_node_name(), ClusterSnapshot(), dry_run=True)
+                migrate_guest(other, node, local_node_name(), cluster, dry_run=True)
             else:
                 migrate_container(MigrateRequest(name=other, node=node, dry_run=True))
         report_note(f"{other} {'moves' if kind == 'vm' else 'is restarted'} there with {name}.")

@@ -174,16 +174,16 @@ def delete_vm_leftovers(request: model.LeftoversRequest) -> None:
 
 
 @operation("vm.start", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
-def boot_vm(request: VmRequest) -> Plan:
+def boot_vm(request: VmRequest, cluster: ClusterSnapshot) -> Plan:
     """Start a VM, and wait until it runs."""
-    return start("vm", request.name, dry_run=request.dry_run)
+    return start("vm", request.name, cluster, dry_run=request.dry_run)
 
 
 @operation("vm.stop", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
-def shut_down_vm(request: model.StopRequest) -> Plan:
+def shut_down_vm(request: model.StopRequest, cluster: ClusterSnapshot) -> Plan:
     """Stop a VM, and wait until it is off."""
     how = Shutdown(request.force, request.timeout, request.force_after_timeout)
-    return stop("vm", request.name, how, dry_run=request.dry_run)
+    return stop("vm", request.name, how, cluster, dry_run=request.dry_run)
 
 
 @operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
@@ -196,9 +196,9 @@ def reboot_running_vm(request: model.RebootRequest, cluster: ClusterSnapshot) ->
 
 
 @operation("vm.suspend", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
-def pause_vm(request: VmRequest) -> Plan:
+def pause_vm(request: VmRequest, cluster: ClusterSnapshot) -> Plan:
     """Pause a VM's vCPUs. It keeps its RAM."""
-    return suspend("vm", request.name, suspended=True, dry_run=request.dry_run)
+    return suspend("vm", request.name, cluster, suspended=True, dry_run=request.dry_run)
 
 
 @operation("vm.hibernate", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
@@ -209,9 +209,9 @@ def hibernate_vm(request: VmRequest, cluster: ClusterSnapshot) -> Plan:
 
 
 @operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
-def continue_vm(request: VmRequest) -> Plan:
+def continue_vm(request: VmRequest, cluster: ClusterSnapshot) -> Plan:
     """Let a suspended VM continue."""
-    return suspend("vm", request.name, suspended=False, dry_run=request.dry_run)
+    return suspend("vm", request.name, cluster, suspended=False, dry_run=request.dry_run)
 
 
 @operation("vm.console", role=ADMINISTRATOR, changes=False, locate=locate_vm)

@@ -29,7 +29,7 @@ def plan_reboot(
     require_running(vm)
     if force or not list_pending_changes(vm):
         return (command(*make_vm_argv("reset" if force else "reboot", vm.name)),)
-    return power.plan_restart("vm", vm.name, Shutdown(timeout=timeout))
+    return power.plan_restart("vm", vm.name, Shutdown(timeout=timeout), vm.cluster)
 
 
 def plan_hibernation(vm: VmState) -> Command:

@@ -52,7 +52,7 @@ SECTION = Section(
 )
 
 
-def read_rules(cluster: ClusterSnapshot | None = None) -> dict[str, Rule]:
+def read_rules(cluster: ClusterSnapshot) -> dict[str, Rule]:
     """Return the enabled rules. A standalone node has none. Raises SlipwayError."""
     return read_section(SECTION, cluster).active if local_daemons.is_cluster_configured() else {}
 

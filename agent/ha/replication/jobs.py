@@ -200,7 +200,7 @@ def save_job(
     if dry_run:
         units = plan.render_units({what.key: made}, {what.key: what.claim}, own)
         timers = plan.plan_systemd_timer_changes({}, units)
-        return apply_plan((*timers, *_copies(what, made, own)), dry_run=True)
+        return apply_plan((*timers, *_copies(what, made, own, cluster)), dry_run=True)
     REPLICATION_JOBS[what.key].write(cluster, made)
     _delete_records(what.key, before, made, cluster)
     reconcile_replication()
@@ -263,7 +263,7 @@ def _run_job(name: str, cluster: ClusterSnapshot, *, dry_run: bool) -> Plan:
         if dry_run:
             for node in sorted(set(job.targets(own)) - parse_unavailable_nodes(cluster.texts())):
                 require_replica_room(what, node)
-            return apply_plan(_copies(what, job, own), dry_run=True)
+            return apply_plan(_copies(what, job, own, cluster), dry_run=True)
         # Transfers take long, so each step of the run reads the records anew.
         failed = _run(what, job, own, Cib())
     if failed:
@@ -271,8 +271,10 @@ def _run_job(name: str, cluster: ClusterSnapshot, *, dry_run: bool) -> Plan:
     return Plan()
 
 
-def _copies(what: GuestDisks, job: ReplicationJob, own: str) -> list[Command]:
-    routes = {node: find_route("replication", node) for node in job.targets(own)}
+def _copies(
+    what: GuestDisks, job: ReplicationJob, own: str, cluster: ClusterSnapshot
+) -> list[Command]:
+    routes = {node: find_route("replication", node, cluster) for node in job.targets(own)}
     return [each for node in routes for each in plan.plan_replication(what, node, routes[node])]
 
 
@@ -407,7 +409,7 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore, *, fi
         # If one disk can no longer be replicated, the replicas of the others are useless.
         plan.check_disks(what)
         _keep_newer(what, node, shared)
-        route = find_route("replication", node)
+        route = find_route("replication", node, ClusterSnapshot())
         if final:
             sent = update_replica(what, node, replace(route, bandwidth_mib=0))
         else:

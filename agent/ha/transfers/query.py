@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.registry import TRANSFER_ADDRESSES
 from agent.configuration import read_section
 from agent.core import ports
@@ -16,18 +16,18 @@ from agent.ha.transfers.section import SECTION
 CONNECT_SECONDS = 5.0
 
 
-def find_route(kind: TransferKind, node: str) -> Route:
+def find_route(kind: TransferKind, node: str, cluster: ClusterSnapshot) -> Route:
     """Return the route to a member. Raises SlipwayError.
 
     If the dedicated network cannot be used, this warns and chooses the first cluster link. Failing
     instead would make Pacemaker restart a migrating VM, and would let replicas grow old.
     """
-    config = read_section(SECTION)
+    config = read_section(SECTION, cluster)
     settings = config.migration if kind == "migration" else config.replication
     limit = settings.bandwidth_mib or 0
     if settings.network is None:
         return Route(bandwidth_mib=limit)
-    published = TRANSFER_ADDRESSES.read_all(Cib().texts())
+    published = TRANSFER_ADDRESSES.read_all(cluster.texts())
     found = {x: settings.select_addresses(published.get(x, ())) for x in (local_node_name(), node)}
     if missing := [name for name, addresses in found.items() if not addresses]:
         reason = f"{missing[0]} has no address"

@@ -197,7 +197,7 @@ def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> 
     cluster = ClusterSnapshot()
     if has_rules(parse_guest_key(one)[1], cluster) and query.is_on_node(one, node, cluster):
         return
-    check_move(one, node, others_follow=True)
+    check_move(one, node, ClusterSnapshot(), others_follow=True)
     if parse_guest_key(one)[0] == "vm":
         migrate_guest(parse_guest_key(one)[1], node, own, ClusterSnapshot())
         return

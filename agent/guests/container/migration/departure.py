@@ -124,7 +124,7 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
             require_replica_room(read_guest_disks(request.name, cluster), request.node)
         room = require_room(request.node, list_needs(copied, record))
         keys = {disk.disk.id: stack.enter_context(make_session_key()) for disk in copied}
-        route = find_route("migration", request.node) if copied else Route()
+        route = find_route("migration", request.node, ClusterSnapshot()) if copied else Route()
         move = _Move(
             container,
             request.node,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.access.scopes import CONTAINER
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.operation import Plan, operation
 from agent.guests.container.definition import locate_container
@@ -21,5 +22,5 @@ from agent.ownership.keys import make_guest_key
 )
 def migrate_to_node(request: MigrateRequest) -> Plan:
     """Move a container to another member. A running container is restarted."""
-    check_move(make_guest_key("container", request.name), request.node)
+    check_move(make_guest_key("container", request.name), request.node, ClusterSnapshot())
     return migrate_container(request)

@@ -9,6 +9,7 @@ from functools import partial
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
@@ -65,13 +66,15 @@ def _count_streams(options: Sequence[str]) -> int:
     return disks.count(",") + 1
 
 
-def prepare_channel(node: str, *, tunnelled: bool, dry_run: bool = False) -> Channel:
+def prepare_channel(
+    node: str, cluster: ClusterSnapshot, *, tunnelled: bool, dry_run: bool = False
+) -> Channel:
     """Prepare a live migration from this node to a member. Raises SlipwayError or OSError.
 
     `tunnelled`: the VM has no local disks, so libvirt's encrypted connection can carry it. That
     connection always uses the first cluster link.
     """
-    route = find_route("migration", node)
+    route = find_route("migration", node, cluster)
     if tunnelled and not route.address:
         return Channel(route)
     # An attacker who blocks a port must not disable encryption, so a silent target is an error.

@@ -64,7 +64,7 @@ def migrate_guest(
         target = read_migration_target(node, [what]) if is_vm else MigrationTarget()
         check_target_room(node)
         room = require_room(node, list_needs(what, node))
-        channel = _choose_channel(what, node, own, dry_run)
+        channel = _choose_channel(what, node, own, dry_run, cluster)
         move = plan_migration(what, node, here, replace(target, channel=channel, room=room))
         if dry_run:
             return apply_plan((*move.begin, *move.finish, *move.forget), dry_run=True)
@@ -75,13 +75,15 @@ def migrate_guest(
         return Plan()
 
 
-def _choose_channel(what: MigratingGuest, node: str, own: str, dry_run: bool) -> Channel:
+def _choose_channel(
+    what: MigratingGuest, node: str, own: str, dry_run: bool, cluster: ClusterSnapshot
+) -> Channel:
     """The resource agent repeats this for an HA-managed VM, but a failure there restarts the VM."""
     if what.claim.node != own:
         return Channel()
     if not what.runs:
-        return Channel(find_route("migration", node) if what.uploads else Route())
-    return prepare_channel(node, tunnelled=not what.copies_disks, dry_run=dry_run)
+        return Channel(find_route("migration", node, cluster) if what.uploads else Route())
+    return prepare_channel(node, cluster, tunnelled=not what.copies_disks, dry_run=dry_run)
 
 
 def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str, route: Route) -> None:

@@ -50,7 +50,7 @@ def _locate(request: MigrateRequest) -> str:
 )
 def migrate_vm(request: MigrateRequest, cluster: ClusterSnapshot) -> Plan:
     """Migrate a VM to another node."""
-    check_move(make_guest_key("vm", request.guest), request.node)
+    check_move(make_guest_key("vm", request.guest), request.node, cluster)
     return migrate_guest(
         request.guest, request.node, local_node_name(), cluster, dry_run=request.dry_run
     )

@@ -16,7 +16,7 @@ def guests(monkeypatch):
     names = {"vm": ("web", "twin", "container"), "container": ("mail", "twin")}
     monkeypatch.setattr(power, "is_on_this_node", lambda kind, name: name in names[kind])
     resources = {("machine", "db"): "vm-db"}
-    monkeypatch.setattr(power, "find_ha_resource_id", lambda *key: resources.get(key, ""))
+    monkeypatch.setattr(power, "find_ha_resource_id", lambda *key: resources.get(key[:2], ""))
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from agent.__main__ import dispatch
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.guest_model.lxc import query
 from agent.guests import operations, power
@@ -52,7 +53,15 @@ def test_only_a_guest_without_ha_is_stopped_while_pacemaker_is_down(monkeypatch)
     assert disks.states["mail"] == "RUNNING"
     monkeypatch.setattr(power, "find_ha_resource_id", fail)
     monkeypatch.setattr(power, "list_ha_markers", lambda: {"container-db"})
-    assert power.plan_stop(power.find_kind("mail", "stop"), "mail")[0].argv[0] == "lxc-stop"
+    assert (
+        power.plan_stop(
+            power.find_kind("mail", "stop", ClusterSnapshot()),
+            "mail",
+            power.Shutdown(),
+            ClusterSnapshot(),
+        )[0].argv[0]
+        == "lxc-stop"
+    )
     with pytest.raises(CommandFailed):
         slipway("guest stop db")
 

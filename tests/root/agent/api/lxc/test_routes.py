@@ -245,7 +245,7 @@ def test_backup_0_excludes_a_volume_from_backups(api):
 def test_without_purge_an_ha_managed_or_replicated_container_stays(api, monkeypatch):
     path, name = create(api)
     with monkeypatch.context() as patch:
-        patch.setattr(power, "find_resource", lambda _kind, _name: f"container-{name}")
+        patch.setattr(power, "find_resource", lambda *_: f"container-{name}")
         assert "purge parameter not set" in api.delete(path, force=1).message
     monkeypatch.setattr(guest, "list_members", lambda: {"node1", "node2"})
     status = SimpleNamespace(jobs=[SimpleNamespace(guest=name)])

@@ -6,6 +6,7 @@ import pytest
 from pydantic import ValidationError
 
 from agent.cluster.network import firewall
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.ha.replication.plan import GuestDisks, plan_send
 from agent.ha.transfers import query
 from agent.ha.transfers.model import Route, TransfersConfig
@@ -61,14 +62,14 @@ def test_the_firewall_accepts_the_published_addresses():
 def test_the_first_link_replaces_an_unusable_network(monkeypatch, own, other, address, warning):
     config, warnings = configure(migration={"network": "127.0.0.0/8", "bandwidth-mib": 7}), []
     texts = {"transfers-node1": own, "transfers-node2": other}
-    monkeypatch.setattr(query, "read_section", lambda _section: config)
+    monkeypatch.setattr(query, "read_section", lambda *_: config)
     monkeypatch.setattr(query, "local_node_name", lambda: "node1")
     monkeypatch.setattr(query, "warn", warnings.append)
-    monkeypatch.setattr(query.Cib, "texts", lambda _self: texts)
+    monkeypatch.setattr(ClusterSnapshot, "texts", lambda _self: texts)
     with socket.create_server(("127.0.0.1", 0)) as server:
         monkeypatch.setattr(query.ports, "OPERATIONS", server.getsockname()[1])
-        assert query.find_route("migration", "node2") == Route(address, 7)
-    assert query.find_route("replication", "node2") == Route()
+        assert query.find_route("migration", "node2", ClusterSnapshot()) == Route(address, 7)
+    assert query.find_route("replication", "node2", ClusterSnapshot()) == Route()
     assert [x.startswith(warning) for x in warnings] == [True] * bool(warning)
 
 

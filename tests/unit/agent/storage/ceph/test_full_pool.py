@@ -2,6 +2,7 @@
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.guests import power
 from agent.guests.container import driver
@@ -22,6 +23,9 @@ def test_a_stop_waits_for_space(tmp_path, monkeypatch, pool, problem, is_refused
     monkeypatch.setattr(power, "_find_existing", lambda *_: "container-web")
     if is_refused:
         with pytest.raises(SlipwayError, match="its node would be fenced"):
-            power.plan_stop("container", "web")
+            power.plan_stop("container", "web", power.Shutdown(), ClusterSnapshot())
     else:
-        assert "Stopped" in power.plan_stop("container", "web")[0].argv
+        assert (
+            "Stopped"
+            in power.plan_stop("container", "web", power.Shutdown(), ClusterSnapshot())[0].argv
+        )

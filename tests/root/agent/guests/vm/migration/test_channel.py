@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.trust import authority
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.errors import SlipwayError
@@ -119,24 +120,24 @@ def cluster(node, monkeypatch):
 def test_a_silent_member_never_gets_clear_text(cluster, monkeypatch):
     replies, warnings = cluster
     with pytest.raises(ServiceUnreachable):
-        prepare_channel("node2", tunnelled=False)
+        prepare_channel("node2", ClusterSnapshot(), tunnelled=False)
     monkeypatch.setattr(channel, "SERVICE_RETRIES", Backoff(first=0, longest=0, total=60))
     replies += [None, TrustReply(encrypts=True, ca=make_ca())]
-    assert prepare_channel("node2", tunnelled=False).uses_tls and not warnings
+    assert prepare_channel("node2", ClusterSnapshot(), tunnelled=False).uses_tls and not warnings
 
 
 def test_a_target_with_its_own_tls_settings_gets_only_the_tunnel(cluster):
     replies, warnings = cluster
     replies += [TrustReply(encrypts=False)] * 2
     with pytest.raises(SlipwayError, match="cannot be encrypted.*node2 has its own"):
-        prepare_channel("node2", tunnelled=False)
-    assert prepare_channel("node2", tunnelled=True) == Channel()
+        prepare_channel("node2", ClusterSnapshot(), tunnelled=False)
+    assert prepare_channel("node2", ClusterSnapshot(), tunnelled=True) == Channel()
     assert "first cluster link" in warnings.pop()
 
 
 def test_a_dry_run_creates_no_key(cluster):
     cluster[0].append(TrustReply(encrypts=True))
-    assert prepare_channel("node2", tunnelled=False, dry_run=True).uses_tls
+    assert prepare_channel("node2", ClusterSnapshot(), tunnelled=False, dry_run=True).uses_tls
     assert not certificates.FOLDER.exists()
 
 
@@ -148,7 +149,7 @@ def test_a_sites_own_certificates_are_left_alone(cluster, path):
     Path(path).write_text('migrate_tls_x509_cert_dir = "/srv/pki"\n')
     cluster[0].append(SiteCertificates())
     with pytest.raises(SlipwayError, match="node1 has its own TLS settings"):
-        prepare_channel("node2", tunnelled=False)
+        prepare_channel("node2", ClusterSnapshot(), tunnelled=False)
     assert not certificates.IDENTITY.exists()
 
 
@@ -169,7 +170,7 @@ def test_a_sites_own_certificates_are_used_if_both_nodes_accept_them(cluster):
     cases += (("node2", site, other),)
     cluster[0].extend(install_site_certificates(*case) for case in cases)
     assert "PRIVATE" not in install_site_certificates("node1", site, site).model_dump_json()
-    assert prepare_channel("node2", tunnelled=False).uses_tls
+    assert prepare_channel("node2", ClusterSnapshot(), tunnelled=False).uses_tls
     for role in ("server", "server", "client"):
         with pytest.raises(SlipwayError, match=f"no {role} certificate"):
             channel.check_encryption("node2")
