@@ -90,7 +90,7 @@ CLAIMS = {
     "IPv6 port": frame(tcp(GUEST6, MEMBER6, 2229)),
     **{
         f"port {x}": frame(tcp(GUEST4, MEMBER4, x))
-        for x in (2224, 2226, 2229, 3300, 6800, 7788, 16514, 30865, 49152)
+        for x in (2224, 2226, 2229, 3300, 6800, 7788, 16514, 49152)
     },
 }
 LISTED = {"VLAN 20": frame(arp(GUEST4), 20), "VLAN 29": frame(arp(GUEST4), 0x6000 | 29)}

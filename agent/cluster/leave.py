@@ -14,6 +14,7 @@ from agent.cluster.clock import peers
 from agent.cluster.network import hosts, libvirt
 from agent.cluster.pacemaker import crm_mon, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
+from agent.cluster.previous_release import channels
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState, read_cluster
 from agent.cluster.store.backend import RecordStore
@@ -136,7 +137,8 @@ def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:
 
 def remove_member_services(folder: ClusterStateDir) -> None:
     """Stop a member's services, and delete its credentials. Raises SlipwayError, OSError."""
-    for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT), *units.ON_DEMAND):
+    services = (*channels.UNITS, *reversed(units.SERVICES))
+    for unit in (*services, *reversed(units.TRANSPORT), *units.ON_DEMAND):
         run(["systemctl", "disable", "--now", unit], timeout=STOP_SECONDS)
     run(["nft", "destroy", "table", "inet", "slipway_tunnel"])
     libvirt.stop_listening(Systemd())

@@ -1,4 +1,4 @@
-"""Keep /etc/hosts, the firewall, csync2 and chrony in step with the cluster's members.
+"""Keep /etc/hosts, the firewall and chrony in step with the cluster's members.
 
 pcs distributes corosync.conf, the list of members, after every change. The firewall also depends on
 records: the join tokens, for a /32 or /128 link, and the members' addresses on the networks for
@@ -16,11 +16,13 @@ from pathlib import Path
 from agent.cluster.clock import peers
 from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
-from agent.cluster.network import csync2, firewall, hosts, tunnel
+from agent.cluster.network import firewall, hosts, tunnel
 from agent.cluster.network.links import read_local_addresses, read_local_routes
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
+from agent.cluster.paths import SHARED_SECRET
+from agent.cluster.previous_release import csync2
 from agent.cluster.store.digests import get_digests_path, read_digests
 from agent.cluster.store.records import RecordFamily
 from agent.cluster.store.registry import FURTHER_ADDRESSES, TRANSFER_ADDRESSES, Watcher
@@ -47,7 +49,7 @@ def refresh_peer_config(systemd: Systemd | None = None) -> None:
 def reconcile_members() -> None:
     """Update the files, and load the rules again, which another program may have deleted."""
     # pcsd does not flush these files. After a power loss, a node with the old key could not rejoin.
-    run(["sync", corosync_conf.PATH, csync2.SHARED_SECRET], check=False)
+    run(["sync", corosync_conf.PATH, SHARED_SECRET], check=False)
     systemd = Systemd()
     refresh_peer_config(systemd)
     for unit, rules in ((firewall.UNIT, firewall.PATH), (tunnel.UNIT, tunnel.REDIRECT)):

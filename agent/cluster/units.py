@@ -9,9 +9,8 @@ from agent.node.systemd import Systemd
 PCSD = "pcsd.service"
 PCSD_SOCKETS = ("slipway-pcsd.socket", "slipway-pcsd-local.socket")
 ENDPOINT = "slipway-enrolment.service"
-TEMPLATE_SERVER = "slipway-template-server.service"
 # Their sockets start these, and they stop when they are idle.
-ON_DEMAND = (ENDPOINT, TEMPLATE_SERVER, PCSD)
+ON_DEMAND = (ENDPOINT, PCSD)
 # pcs needs these on a node before it can add the node.
 TRANSPORT = (tunnel.UNIT, *PCSD_SOCKETS)
 STOP_SECONDS = 120
@@ -21,8 +20,6 @@ SERVICES = (
     "slipway-member.socket",
     "slipway-signer.socket",
     "slipway-enrolment.socket",
-    "slipway-template-server.socket",
-    "csync2.socket",
 )
 
 

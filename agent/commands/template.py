@@ -7,7 +7,8 @@ import sys
 from datetime import datetime
 from pathlib import Path
 
-from agent.cluster.units import TEMPLATE_SERVER
+from agent.cluster.previous_release.channels import TEMPLATE_SERVER
+from agent.cluster.previous_release.template_server import serve_until_idle
 from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
 from agent.commands.output import (
     print_json,
@@ -21,7 +22,7 @@ from agent.core.operation import Request
 from agent.core.sizes import format_megabytes
 from agent.core.socket_activation import take_sockets
 from agent.guests.images import uploads
-from agent.guests.templates import operations, server
+from agent.guests.templates import operations
 from agent.guests.templates.store import STORE_DIR
 from agent.node import config
 
@@ -89,7 +90,9 @@ def add_parser(commands: Subcommands) -> None:
         report="Deleted template {name}.",
     )
 
-    description = f"Offer this node's templates to other members. {TEMPLATE_SERVER} runs this."
+    description = (
+        f"Offer templates to members of the previous release. {TEMPLATE_SERVER} runs this."
+    )
     parser = add_command(actions, "serve", INTERNAL, description, "slipway template serve")
     set_handler(parser, serve_templates)
 
@@ -144,7 +147,7 @@ def delete_template(options: argparse.Namespace) -> int:
 
 def serve_templates(_options: argparse.Namespace) -> int:
     """Serve until the process is terminated or idle."""
-    server.serve_until_idle(take_sockets(TEMPLATE_SERVER)[0], STORE_DIR)
+    serve_until_idle(take_sockets(TEMPLATE_SERVER)[0], STORE_DIR)
     return 0
 
 

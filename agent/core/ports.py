@@ -11,13 +11,11 @@ PCSD = 2224
 # pcsd itself listens here on loopback, behind a proxy. Only root can bind this port.
 PCSD_BACKEND = 224
 ENROLMENT = 2226
-# Each member serves its container templates and its status to the other members.
-TEMPLATES = 2227
-OVERVIEW = 2228
-# Members forward operations to each other here, with mutual TLS and without the tunnel.
+# Members exchange operations, reports, firmware state and templates here, with mutual TLS.
 OPERATIONS = 2229
 LIBVIRT = 16514
-CSYNC2 = 30865
+# These are open only for members of the previous release; see agent.cluster.previous_release.
+TEMPLATES, OVERVIEW, CSYNC2 = 2227, 2228, 30865
 # The quorum device's server listens here.
 QNETD = 5403
 # Corosync's knet has a port for each of its eight links.
@@ -35,16 +33,8 @@ CEPH_MARK = "0x63657068"
 # Every list of reserved ports comes from this table, whose keys are a protocol and a purpose.
 RESERVED: dict[tuple[str, str], tuple[int | str, ...]] = {
     ("tcp", "management"): (SSH, API, WEB),
-    ("tcp", "cluster"): (
-        PCSD,
-        ENROLMENT,
-        TEMPLATES,
-        OVERVIEW,
-        OPERATIONS,
-        LIBVIRT,
-        CSYNC2,
-        MIGRATION,
-    ),
+    ("tcp", "cluster"): (PCSD, ENROLMENT, OPERATIONS, LIBVIRT, MIGRATION),
+    ("tcp", "the previous release"): (TEMPLATES, OVERVIEW, CSYNC2),
     ("tcp", "Ceph"): CEPH,
     ("tcp", "DRBD"): (f"{DRBD[0]}-{DRBD[-1]}",),
     ("udp", "management"): (DHCP_CLIENT,),

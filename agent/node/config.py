@@ -73,7 +73,7 @@ class TemplateSource(Model):
     """A source of container templates.
 
     Attributes:
-        kind: "member" is another cluster node, reached through its tunnel; no file contains it.
+        kind: "member" is another cluster node, reached through its service; no file contains it.
         url: The server (simplestreams), the index (aplinfo), or the URL or absolute path of the
             directory with SHA256SUMS (directory).
         keyring: The ASCII-armored OpenPGP keys that sign the index.

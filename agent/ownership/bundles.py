@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from agent.cluster.paths import COPIES
 from agent.core.errors import SlipwayError
-from agent.core.files import write_atomically
+from agent.core.files import write_atomically, write_if_changed
 from agent.guest_model import firmware
 
 SUFFIX = ".firmware"
@@ -92,6 +92,27 @@ def write_bundle(
     return FirmwareBundle(version, node, uuid, path)
 
 
+def write_copy(name: str, content: bytes) -> None:
+    """Store a bundle that has arrived, unless the file is newer here, as after a delayed transfer.
+
+    Raises SlipwayError if the content is damaged, or OSError.
+    """
+    path, header = COPIES / name, HEADER.match(content)
+    try:
+        if header is None:
+            raise SlipwayError("its format is unknown")
+        firmware.unpack(zlib.decompress(content[header.end() :]))
+    except (zlib.error, SlipwayError) as error:
+        raise SlipwayError(f"the received file {name} is damaged") from error
+    present = HEADER.match(path.read_bytes()) if path.exists() else None
+    if not present or _parse_version(present) <= _parse_version(header):
+        write_if_changed(path, content, mode=0o600)
+
+
+def _parse_version(header: re.Match[bytes]) -> BundleVersion:
+    return BundleVersion.parse(header[2].decode())
+
+
 def list_bundles(key: str = "*") -> dict[str, list[FirmwareBundle]]:
     """Return the bundles of one VM, or of all, by key and with the newest last. Raises OSError."""
     found: dict[str, list[FirmwareBundle]] = {}
@@ -105,6 +126,6 @@ def list_bundles(key: str = "*") -> dict[str, list[FirmwareBundle]]:
             log.warning("%s is ignored: it is damaged, or of a newer format", path)
             continue
         name, _, node = path.stem.partition("@")
-        version = BundleVersion.parse(header[2].decode())
+        version = _parse_version(header)
         found.setdefault(name, []).append(FirmwareBundle(version, node, header[1].decode(), path))
     return {name: sorted(bundles) for name, bundles in found.items()}

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
-from agent.cluster.network.csync2 import COPIES
+from agent.cluster.paths import COPIES
 from agent.ownership import query
 from agent.ownership.keys import (
     CLAIMS,

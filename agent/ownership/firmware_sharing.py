@@ -1,4 +1,4 @@
-"""Sends bundles of firmware state to the other members, through csync2 inside mutual TLS.
+"""Decides which bundles of firmware state are sent to the other members.
 
 The CIB holds only each VM's newest version number. A member with an older bundle requests the
 newer one, and does not start the VM meanwhile.
@@ -9,12 +9,12 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from agent.cluster.network import csync2
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import FIRMWARE_REQUESTS, FIRMWARE_VERSIONS
 from agent.core.errors import SlipwayError
 from agent.ownership.bundles import BundleVersion, FirmwareBundle, list_bundles
 from agent.ownership.firmware_state import FirmwareState
+from agent.ownership.firmware_transfer import send_bundles
 from agent.ownership.keys import format_guest_key
 
 ANNOUNCED = FIRMWARE_VERSIONS.with_codec(BundleVersion.parse)
@@ -63,10 +63,11 @@ def exchange_bundles(
     _prune(bundles, own, managed, texts, shared)
     bundles = {key: found for key, found in bundles.items() if key in managed}
     _publish(_unpublished(bundles, own, texts), own, others, shared)
+    answers = {}
     for node in others:
         requested = FIRMWARE_REQUESTS[node].read(texts) or ()
-        if paths := [bundle.path for bundle in _answers(requested, bundles, own, others, texts)]:
-            csync2.send_files(own, paths, [node])
+        answers[node] = [each.path for each in _answers(requested, bundles, own, others, texts)]
+    send_bundles(own, answers)
 
 
 def _unpublished(
@@ -84,8 +85,7 @@ def _publish(
     new: Mapping[str, FirmwareBundle], own: str, others: Sequence[str], shared: RecordStore
 ) -> None:
     try:
-        if new and others:
-            csync2.send_files(own, [bundle.path for bundle in new.values()], others)
+        send_bundles(own, dict.fromkeys(others, [bundle.path for bundle in new.values()]))
     finally:
         for key, bundle in new.items():
             ANNOUNCED[key].write(shared, bundle.version)

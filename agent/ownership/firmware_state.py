@@ -116,9 +116,16 @@ class FirmwareState:
 
     @contextmanager
     def _locked(self) -> Iterator[FirmwareBundle | None]:
-        LOCK_DIR.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with file_lock(LOCK_DIR / self.key):
+        with lock_firmware(self.key):
             yield self.newest()
+
+
+@contextmanager
+def lock_firmware(key: str) -> Iterator[None]:
+    """Keep other processes from changing a VM's bundles and firmware files."""
+    LOCK_DIR.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with file_lock(LOCK_DIR / key):
+        yield
 
 
 def read_unshared_firmware_files(vm: Vm) -> dict[str, bytes]:

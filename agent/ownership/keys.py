@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from agent.cluster.network.csync2 import COPIES
+from agent.cluster.paths import COPIES
 from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME

@@ -8,9 +8,9 @@ from pathlib import Path
 from xml.etree.ElementTree import Element
 
 from agent.cluster.names import local_node_name
-from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import corosync_conf, guard
 from agent.cluster.pacemaker.cib import read_section
+from agent.cluster.paths import COPIES
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, CommandTimeout, TransientError
 from agent.core.process import run

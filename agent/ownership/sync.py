@@ -10,8 +10,8 @@ from itertools import groupby
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
-from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.guard import run_with_quorum_check
+from agent.cluster.paths import COPIES
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError

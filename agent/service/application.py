@@ -1,4 +1,4 @@
-"""The routes of the node's service: one for each operation, streams, and the status reports."""
+"""The routes of the node's service: one for each operation, streams, reports and templates."""
 
 from __future__ import annotations
 
@@ -27,9 +27,11 @@ from agent.monitoring.overview.model import SUBJECTS, ReportSubject
 from agent.runtime.dispatch import protocol, router
 from agent.runtime.dispatch.protocol import Call, Reply
 from agent.service.consoles import serve_console
+from agent.service.firmware import serve_firmware
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
 from agent.service.relay import Duplex, relay_streams
 from agent.service.reports import serve_report
+from agent.service.template_files import serve_template_file
 from agent.service.uploads import serve_upload
 from agent.service.worker import start_worker, stream_from_worker
 
@@ -38,7 +40,11 @@ JSON_LINES = "application/x-ndjson"
 PEER = "peer"
 # The key of a context manager that takes the connection from the HTTP server, and yields a Duplex.
 TAKE_OVER = "take over"
-STREAMS = {protocol.CONSOLE_ROUTE: serve_console, protocol.UPLOAD_ROUTE: serve_upload}
+STREAMS = {
+    protocol.CONSOLE_ROUTE: serve_console,
+    protocol.UPLOAD_ROUTE: serve_upload,
+    protocol.FIRMWARE_ROUTE: serve_firmware,
+}
 
 
 class StreamResponse(Response):
@@ -93,7 +99,14 @@ def make_application(
 
     reports = [Route(protocol.REPORT_ROUTE.format(subject=x), report(x)) for x in SUBJECTS]
     calls = [Route(x, call, methods=["POST"]) for x in (protocol.ROUTE, *STREAMS)]
-    return Starlette(routes=[*calls, *reports])
+    templates = Route(protocol.TEMPLATE_ROUTE + "{path:path}", _send_template)
+    return Starlette(routes=[*calls, *reports, templates])
+
+
+async def _send_template(request: Request) -> Response:
+    path, byte_range = request.path_params["path"], request.headers.get("Range", "")
+    peer = request.scope["state"][PEER]
+    return StreamResponse(partial(serve_template_file, path, byte_range, peer))
 
 
 async def _read_body(request: Request) -> bytes | None:

@@ -1,7 +1,7 @@
 """The node's service on uvicorn: its sockets, the identity of each connection, and limits.
 
-systemd passes the Unix socket, and the loopback port at which the previous release gets reports.
-The service itself listens for other members, but only while the node is one.
+systemd passes the Unix socket. The service itself listens for other members, but only while the
+node is one, and on the loopback port at which the previous release requests reports.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import Any
 
 import uvicorn
 
+from agent.cluster.previous_release import channels
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.operation import load_operations
@@ -127,6 +128,7 @@ class NodeServer(uvicorn.Server):
         super().__init__(config)
         self._folder = folder
         self._members: asyncio.Server | None = None
+        self._tunnel: asyncio.Server | None = None
         self._loaded: list[int] = []
 
     async def on_tick(self, counter: int) -> bool:
@@ -145,6 +147,7 @@ class NodeServer(uvicorn.Server):
                 if versions != self._loaded:
                     await self._listen_for_members()
                     self._loaded = versions
+                await self._listen_for_previous_release(channels.is_served())
             except OSError as error:
                 log.warning("other members cannot connect: %s", error)
         return await super().on_tick(counter)
@@ -152,7 +155,18 @@ class NodeServer(uvicorn.Server):
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting connections."""
         self._stop_listening()
+        await self._listen_for_previous_release(False)
         await super().shutdown(sockets)
+
+    async def _listen_for_previous_release(self, is_wanted: bool) -> None:
+        if is_wanted and not self._tunnel:
+            self._tunnel = await asyncio.get_running_loop().create_server(
+                lambda: IdentifyingProtocol(self.config, self.server_state, {}),
+                sock=socket.create_server(("127.0.0.1", ports.OVERVIEW)),
+            )
+        elif self._tunnel and not is_wanted:
+            self._tunnel.close()
+            self._tunnel = None
 
     def _stop_listening(self) -> None:
         if self._members:

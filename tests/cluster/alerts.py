@@ -11,7 +11,7 @@ from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node
 from tests.lab.mail import LIMIT, Mailbox
 
-UNITS = ("slipway-overview.socket", "slipway-watch.service", "slipway-mail.timer")
+UNITS = ("slipway-api.socket", "slipway-watch.service", "slipway-mail.timer")
 
 
 def mailbox_of(lab: Laboratory) -> Mailbox:

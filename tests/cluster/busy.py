@@ -19,7 +19,7 @@ from tests.cluster.members import (
 from tests.lab import writers
 
 # What nodes start by themselves, but in namespaces.
-UNITS = ("slipway-overview.socket", "slipway-shutdown.service", "slipway-leave.service")
+UNITS = ("slipway-shutdown.service", "slipway-leave.service")
 MOVING, STAYING = ("db", "web"), ("card", "mail")
 
 

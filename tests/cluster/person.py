@@ -34,8 +34,7 @@ def cable(switch: Switch) -> Iterator[None]:
 
 def open_page(node: Node) -> None:
     """Start on a node what the agent starts, and give root a password."""
-    node.run(["systemctl", "enable", "--now", "cockpit.socket", "slipway-overview.socket"])
-    node.run(["systemctl", "start", "slipway-api.socket"])
+    node.run(["systemctl", "enable", "--now", "cockpit.socket", "slipway-api.socket"])
     node.run(["chpasswd"], input=f"root:{PASSWORD}\n")
 
 

@@ -104,7 +104,7 @@ def test_what_passes_between_members_is_encrypted_and_needs_a_certificate(
     lab: Laboratory, members: Members
 ) -> None:
     stranger = lab.machine(9)
-    place = f"{members[0].addresses[0]}:30865"
+    place = f"{members[0].addresses[0]}:2224"
     # With TLS 1.3 the server refuses after the client's handshake: its answer is waited for.
     argv = ["openssl", "s_client", "-connect", place, "-brief", "-nocommands", "-ign_eof"]
     # The firewall drops what a stranger sends, so only a member's address reaches the server.

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 import pytest
 
 from image.tryout.wait import wait_until
+from tests.cluster.channels import list_open_old_ports
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.members import (
@@ -215,6 +216,7 @@ def test_the_state_is_secret(guest: Guest) -> None:
         }
         told = node.run(["cibadmin", "--query"]).stdout + node.run(["journalctl"]).stdout
         assert guest.text not in told
+        assert not list_open_old_ports(node)
 
 
 def test_an_offline_migration_keeps_the_state(guest: Guest) -> None:

@@ -279,7 +279,7 @@ def test_twenty_conflicting_operations_leave_the_guest_consistent(members):
 
 def test_roots_local_commands_work_without_the_service(members):
     first, second, _ = members
-    first.run(["systemctl", "stop", "slipway-api.socket", "slipway-overview.socket", "slipway-api"])
+    first.run(["systemctl", "stop", "slipway-api.socket", "slipway-api"])
     slipway(first, f"backup run mail --to {BACKUPS}")
     refused = slipway(second, "container stop mail", check=False)
     assert refused.status == 1 and "the service of node1 does not respond" in refused.stderr

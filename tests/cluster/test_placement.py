@@ -50,7 +50,7 @@ def members(lab):
     for node in made:
         start_bridge(node)
         sh(node, f"virsh pool-define-as nas dir --target {NAS}; virsh pool-autostart nas")
-        sh(node, "virsh pool-start nas; systemctl enable --now slipway-overview.socket")
+        sh(node, "virsh pool-start nas; systemctl enable --now slipway-api.socket")
     for name, (number, size) in GUESTS.items():
         writers.make_disk(nas / name)
         writers.define_machine(Shell(lab.nodes[number]), name, writers.in_file(f"{NAS}/{name}"))

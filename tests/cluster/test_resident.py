@@ -2,7 +2,9 @@
 
 import pytest
 
-from agent.cluster.network import csync2
+from agent.cluster.paths import SHARED_SECRET
+from agent.cluster.previous_release import channels, csync2
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 from image.tryout.wait import wait_until
 from tests.cluster.members import (
     define,
@@ -20,8 +22,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 SECONDS = 200
 SAVED_CIB = "/var/lib/pacemaker/cib/cib.xml"
 OWNED_FILES = (
-    *("/etc/slipway/csync2/key", "/etc/slipway/csync2/send/csync2.cfg"),
-    *("/etc/slipway/csync2/receive/csync2.cfg", "/etc/slipway/cluster.nft"),
+    "/etc/slipway/cluster.nft",
     *("/etc/chrony/sources.d/slipway-members.sources", "/run/slipway/records/guests"),
     *("/etc/slipway/firewall/settings.json", "/etc/slipway/firewall/guests"),
     *("/etc/slipway/firewall/node.nft", "/var/lib/slipway/definitions/vm-web.xml"),
@@ -37,7 +38,7 @@ TABLES = (
     "bridge slipway_guests",
 )
 NIC = "<interface type='bridge'><source bridge='vmbr0'/><target dev='tapweb'/></interface>"
-SERVICE = ("slipway-api.socket", "slipway-overview.socket", "slipway-api.service")
+SERVICE = ("slipway-api.socket", "slipway-api.service")
 
 
 def sh(node, script, **options):
@@ -114,13 +115,16 @@ def test_certificates_and_second_factors_are_repaired(members):
 
 def test_a_key_that_changes_during_a_run_is_derived_again(members):
     node = members[0]
-    shared, key = (node.root / x.relative_to("/") for x in (csync2.SHARED_SECRET, csync2.SECRET))
+    shared, key = (node.root / x.relative_to("/") for x in (SHARED_SECRET, csync2.SECRET))
     original = shared.read_bytes()
+    # Only a member that serves the previous release has this key.
+    sh(node, f"install -D /dev/null {ROLLBACK_SNAPSHOT_MARKER}")
+    sh(node, f"systemctl enable {channels.SOCKETS[0]}; slipway reconcile run previous-release")
     # The reconciler calls nft after it has derived the key, so this changes its input meanwhile.
     wrapper = node.root / "usr/local/sbin/nft"
     wrapper.write_text(
         "#!/bin/sh\n[ $2 != /etc/slipway/cluster.nft ] || [ ! -e /root/key ] ||\n"
-        f'mv /root/key {csync2.SHARED_SECRET}\nexec /usr/sbin/nft "$@"\n'
+        f'mv /root/key {SHARED_SECRET}\nexec /usr/sbin/nft "$@"\n'
     )
     wrapper.chmod(0o755)
     sh(node, "systemctl stop slipway-api.service")
@@ -130,6 +134,7 @@ def test_a_key_that_changes_during_a_run_is_derived_again(members):
     wait_for(node, lambda: not (node.root / "root/key").exists(), "the key to change")
     wait_for(node, lambda: key.read_text().strip() == csync2.derive_key(original), "the new key")
     wrapper.unlink()
+    sh(node, f"rm {ROLLBACK_SNAPSHOT_MARKER}; slipway reconcile run previous-release")
 
 
 def test_a_guests_port_is_attached_again_while_another_reconciler_hangs(members):

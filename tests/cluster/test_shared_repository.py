@@ -33,7 +33,7 @@ def start_cluster(lab: Laboratory, share: Path) -> list[Node]:
     nodes = recovery.new_cluster(lab, share, 3)
     for node in nodes:
         node.run(["slipway", "storage", "create", "directory", "nas", "--path", recovery.SHARE])
-        node.run(["systemctl", "start", "slipway-overview.socket"])
+        node.run(["systemctl", "start", "slipway-api.socket"])
     return nodes
 
 

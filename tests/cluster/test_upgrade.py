@@ -14,8 +14,9 @@ import pytest
 
 from agent.core.process import run
 from agent.lifecycle.upgrade.releases import REPOSITORY, read_medium_releases
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 from image.tryout.wait import wait_until
-from tests.cluster import replicas, stored_formats
+from tests.cluster import channels, replicas, stored_formats
 from tests.cluster.busy import all_are_home, busy_members
 from tests.cluster.ceph_steps import sh
 from tests.cluster.guests import Shell
@@ -31,6 +32,7 @@ from tests.cluster.released import (
 from tests.cluster.upgrades import (
     AGENT_SCRIPT,
     FIXED,
+    MARKER_RULE,
     UPGRADE_SECONDS,
     build_fixed_package,
     copy_packages,
@@ -139,6 +141,9 @@ def upgraded(lab: Laboratory, members: Members, old: str, builds: Path) -> Upgra
     assert refused.status == 1 and "--accept space" in refused.stderr
     second.run([*START, "--pause"])
     wait_for_steps(members, ["done", "waiting", "waiting"])
+    older, *_, newer = sorted(members, key=lambda node: sh(node, "slipway --version"))
+    channels.check_exchange(newer, older, "vm-to-older")
+    channels.check_exchange(older, newer, "vm-to-newer")
     first.run(["slipway", "upgrade", "resume"])
     wait_for_steps(members, DONE)
     wait_for_ha(second, "web", "node1")
@@ -198,6 +203,23 @@ def test_a_node_rolls_back_works_and_is_upgraded_again(members: Members, upgrade
     wait_for_steps(members, ["done"])
     assert read_versions(first) == ["1", upgraded.version, upgraded.version]
     all_are_home(members, stops=upgraded.stops + 2)
+
+
+@pytest.mark.usefixtures("upgraded")
+def test_the_old_ports_close_once_no_member_can_roll_back(members: Members) -> None:
+    first, second, _ = members
+    # The step before, if it has run, has used up the snapshot.
+    if (marker := first.root / ROLLBACK_SNAPSHOT_MARKER.relative_to("/")).exists():
+        for node in members:
+            sh(node, "slipway reconcile run previous-release")
+            assert channels.list_open_old_ports(node) == channels.OLD_PORTS
+        (first.root / MARKER_RULE).unlink()
+        marker.unlink()
+    for node in members:
+        sh(node, "slipway reconcile run previous-release")
+    channels.wait_until_old_ports_are_closed(members)
+    channels.check_exchange(first, second, "vm-afterwards")
+    wait_until_nothing_is_left_to_repair(members)
 
 
 @pytest.mark.matrix

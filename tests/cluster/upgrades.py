@@ -76,6 +76,9 @@ def start_agent(node: Node, debs: Iterable[Path] = (), script: Path = AGENT_SCRI
         shutil.copy(deb, node.root / "root")
         node.run(["dpkg", "--install", f"/root/{deb.name}"])
     node.run(["systemctl", "enable", "--now", "slipway-agent.service", *UNITS])
+    # Only old releases have this unit.
+    if (node.root / "usr/lib/systemd/system/slipway-overview.socket").exists():
+        node.run(["systemctl", "enable", "--now", "slipway-overview.socket"])
 
 
 def wait_for_steps(members: Members, wanted: list[str]) -> None:

@@ -66,7 +66,6 @@ ON = (
     "slipway-api.socket",
     "slipway-btrfs-scrub.timer",
     "slipway-leave.service",
-    "slipway-overview.socket",
     "slipway-shutdown.service",
 )
 UNITS = "usr/lib/systemd/system"

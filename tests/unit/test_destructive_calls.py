@@ -31,6 +31,7 @@ PROVEN = {
     ),
     "agent/storage/ceph/monitors.py": "an unfinished store, and the retired one before the last",
     "agent/storage/ceph/osds.py": "an OSD's directory, which can be created again from its disk",
+    "agent/cluster/previous_release/csync2.py": "its configuration and key, which are derived",
     "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
     "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
     "agent/ownership/sync.py": "an HA-managed VM with the UUID of its copy; it is archived first",

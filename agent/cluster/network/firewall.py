@@ -13,6 +13,7 @@ from ipaddress import IPv4Network, IPv6Network, collapse_addresses, ip_network
 from pathlib import Path
 
 from agent.cluster.network.links import Addresses, Interface, Network
+from agent.cluster.previous_release.channels import list_open_ports
 from agent.core import ports
 from agent.core.files import write_if_changed
 from agent.core.template import render
@@ -103,7 +104,7 @@ def render_rules(
     return render(
         "agent/etc/slipway/cluster.nft",
         corosync=ports.COROSYNC,
-        tcp=[port for port in TCP if port != ports.ENROLMENT],
+        tcp=[port for port in (*TCP, *list_open_ports()) if port != ports.ENROLMENT],
         enrolment=ports.ENROLMENT,
         ntp=ports.NTP,
         ssh=ports.SSH,

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from agent.cluster.previous_release import channels
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.files import write_if_changed
@@ -19,12 +20,7 @@ STUNNEL = Path("/etc/stunnel/slipway.conf")
 REDIRECT = Path("/etc/slipway/tunnel.nft")
 UNIT = "stunnel@slipway.service"
 # Each service's name, its port, and the local port on which stunnel accepts outgoing connections.
-PORTS = (
-    ("pcsd", ports.PCSD, 22400),
-    ("csync2", ports.CSYNC2, 22401),
-    ("templates", ports.TEMPLATES, 22402),
-    ("overview", ports.OVERVIEW, 22403),
-)
+PORTS = (("pcsd", ports.PCSD, 22400),)
 
 
 def tunnel_hostname(node: str) -> str:
@@ -34,11 +30,14 @@ def tunnel_hostname(node: str) -> str:
 
 def render_configurations(addresses: Sequence[str], folder: ClusterStateDir) -> dict[Path, str]:
     """Render the configuration of stunnel and nftables for a node with these addresses."""
-    values: dict[str, object] = {"addresses": addresses, "folder": folder, "ports": PORTS}
+    every = (*PORTS, *channels.TUNNELS)
+    values: dict[str, object] = {"addresses": addresses, "folder": folder}
+    values["ports"] = every if channels.is_served() else PORTS
     values["revoked"] = bool(folder.read(folder.revoked))
     return {
         STUNNEL: render("agent/etc/stunnel/slipway.conf", **values),
-        REDIRECT: render("agent/etc/slipway/tunnel.nft", **values),
+        # Closed ports are redirected too, so that their clients can never send anything in clear.
+        REDIRECT: render("agent/etc/slipway/tunnel.nft", ports=every),
     }
 
 

@@ -25,6 +25,7 @@ from agent.guests.templates.free_space import NoSpaceError, reserve_space
 from agent.guests.templates.sources import read_catalogue
 from agent.guests.templates.store import StoredTemplate, TemplateStore
 from agent.node.config import TemplateSource
+from agent.runtime.dispatch.member_downloads import MemberDownloader
 
 PARALLEL_DOWNLOADS = 3
 
@@ -168,7 +169,7 @@ class TemplateFetcher:
     def _web(self, source: TemplateSource) -> Downloader:
         if source.kind == "member":
             # Do not wait for a member that is offline.
-            return Downloader(patience=ONE_TRY)
+            return MemberDownloader(patience=ONE_TRY)
         return Downloader(source.ca, self.proxy, self.patience)
 
 

@@ -1,7 +1,6 @@
 """Other cluster members as template sources, so that a template is downloaded only once.
 
-Each member serves its store through the cluster's tunnel, which admits only members and
-authenticates both sides.
+Each member's service offers its store to the others, and mutual TLS authenticates both sides.
 """
 
 from __future__ import annotations
@@ -10,8 +9,8 @@ from collections.abc import Callable
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
-from agent.core import ports
 from agent.node.config import TemplateSource
+from agent.runtime.dispatch.member_downloads import format_store_url
 
 
 def list_peer_sources(
@@ -26,11 +25,7 @@ def list_peer_sources(
     own = own or local_node_name()
     nodes = cluster.nodes if cluster else ()
     return tuple(
-        TemplateSource(name=node.name, kind="member", url=_address(node.addresses[0]))
+        TemplateSource(name=node.name, kind="member", url=format_store_url(node.name))
         for node in nodes
         if node.name != own and node.addresses
     )
-
-
-def _address(host: str) -> str:
-    return f"http://{ports.format_endpoint(host, ports.TEMPLATES)}"

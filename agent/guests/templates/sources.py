@@ -44,7 +44,7 @@ def read_cloud_images(source: TemplateSource, web: Downloader) -> tuple[Template
 def require_verifiable_source(source: TemplateSource) -> None:
     """Raise TemplateError unless TLS or a signature authenticates the source's catalogue."""
     if source.kind == "member":
-        # The cluster's tunnel authenticates both sides.
+        # Mutual TLS authenticates both sides.
         return
     signed = source.kind != "simplestreams" and bool(source.keyring)
     if source.kind == "aplinfo" and not signed:

@@ -20,7 +20,7 @@ import requests
 from pydantic import TypeAdapter, ValidationError
 
 from agent.cluster.package_holds import PACKAGES as CLUSTER_PACKAGES
-from agent.core import ports
+from agent.cluster.previous_release.channels import format_template_url
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.http_session import create_session
@@ -29,6 +29,7 @@ from agent.core.process import run
 from agent.core.progress import Meter, metering
 from agent.core.template import render
 from agent.lifecycle.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
+from agent.lifecycle.upgrade.member_source import FOLDER_NAME, SharedRelease, find_shared_release
 from agent.node import config, stack
 from agent.node.config import read_proxy
 from agent.storage.ceph.node_files import RULES
@@ -36,8 +37,9 @@ from agent.storage.ceph.node_files import RULES
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
 SOURCES = Path("/etc/apt/sources.list.d/slipway.sources")
-# Each member serves this directory to the others, see agent.guests.templates.peer_source.
-SHARED = Path("/var/lib/slipway/templates/.releases")
+# Each member serves this directory to the others, which copy what they need to the second one.
+SHARED = Path("/var/lib/slipway/templates", FOLDER_NAME)
+COPIED = Path("/var/cache/slipway/release")
 TIMEOUT = 30.0
 # The field of a release's InRelease file that names the Debian release of its packages.
 DEBIAN_SUITE = "Debian-Suite"
@@ -215,8 +217,8 @@ def share_release(release: Path, address: str) -> str:
         new.rename(SHARED / release.name)
     finally:
         shutil.rmtree(new, ignore_errors=True)
-    host = f"http://{ports.format_endpoint(address, ports.TEMPLATES)}" if address else ""
-    return f"{host}/{SHARED.name}/{release.name}"
+    path = f"{FOLDER_NAME}/{release.name}"
+    return format_template_url(address, path) if address else f"/{path}"
 
 
 def _measure_bytes(folder: Path) -> int:
@@ -233,6 +235,8 @@ def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
     """Find out what a release would do, and change nothing. Raises SlipwayError."""
     with TemporaryDirectory() as folder:
         sources, lists = Path(folder, SOURCES.name), Path(folder, "lists")
+        if shared := _find_on_other_member(name, source):
+            source = shared.copy_index(Path(folder, "release"))
         sources.write_text(_sources(name, source))
         lists.mkdir()
         # apt fetches as another user.
@@ -304,13 +308,31 @@ def list_held() -> set[str]:
 
 def download_release(name: str, source: str, *, zfs: bool) -> None:
     """Download all packages of a release without installing them. Raises SlipwayError."""
+    if shared := _find_on_other_member(name, source):
+        source = shared.copy_index(COPIED / name)
     write_atomically(SOURCES, _sources(name, source), mode=0o644)
-    apt = _update(APT)
-    run_after_dpkg_lock_wait([*apt, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
+    upgrade = [*_update(APT), *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)]
+    if shared:
+        shared.copy_packages(run([*upgrade, "--print-uris"]).stdout, COPIED / name)
+    try:
+        run_after_dpkg_lock_wait(upgrade)
+    except CommandFailed:
+        # The next attempt must not resume from a damaged package.
+        shutil.rmtree(COPIED, ignore_errors=True)
+        raise
+
+
+def _find_on_other_member(name: str, source: str) -> SharedRelease | None:
+    return None if _is_own(name, source) else find_shared_release(name, source)
+
+
+def _is_own(name: str, source: str) -> bool:
+    return source.endswith(f"/{FOLDER_NAME}/{name}") and (SHARED / name).exists()
 
 
 def disable_release_apt_source() -> None:
     """Keep `apt update` from failing once the release has left its server. Raises OSError."""
+    shutil.rmtree(COPIED, ignore_errors=True)
     if SOURCES.exists() and DISABLED not in (text := SOURCES.read_text()):
         write_atomically(SOURCES, text + DISABLED, mode=0o644)
 
@@ -361,9 +383,7 @@ def _read_offered(options: Sequence[str] = ()) -> str:
 
 
 def _sources(name: str, source: str) -> str:
-    own = SHARED / name
-    is_own = source.endswith(f"/{SHARED.name}/{name}") and own.exists()
-    address = f"file:{own}" if is_own else source
+    address = f"file:{SHARED / name}" if _is_own(name, source) else source
     return render("agent/upgrade/slipway.sources", release=name, address=address, key=SITE_KEY)
 
 

@@ -8,15 +8,14 @@ from http.client import HTTPException
 
 from pydantic import ValidationError
 
-from agent.cluster.pacemaker import corosync_conf
 from agent.core.errors import SlipwayError
 from agent.monitoring.overview.model import NodeReport, ReportSubject
 from agent.runtime.dispatch import client, protocol
+from agent.runtime.dispatch.member_streams import connect_promptly, find_member
 
 THIS_NODE = "127.0.0.1"
 # The server collects for at most 30 seconds.
 REQUEST_TIMEOUT = 35.0
-HANDSHAKE_SECONDS = 15.0
 NO_RESPONSE = "does not respond"
 
 
@@ -40,9 +39,7 @@ def fetch(host: str, subject: ReportSubject) -> NodeReport:
 def _connect(host: str) -> socket.socket:
     if host == THIS_NODE:
         return client.connect_locally()
-    for node in corosync_conf.require_corosync_conf().nodes:
-        if host in (node.name, *node.addresses):
-            return client.connect_to_member(
-                node.name, node.addresses, handshake_seconds=HANDSHAKE_SECONDS
-            )
-    raise client.ServiceUnreachable(f"{host} is not a member of this node's cluster")
+    node = find_member(host)
+    if node is None:
+        raise client.ServiceUnreachable(f"{host} is not a member of this node's cluster")
+    return connect_promptly(node)

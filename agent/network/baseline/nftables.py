@@ -47,6 +47,7 @@ class Site:
 
     Attributes:
         addresses, macs: Those of the members, and the virtual IP.
+        further_ports: The TCP ports that members have open besides the usual ones.
         isolated_bridges: They connect only guests, which may therefore use any address.
         routed_bridges: Those of the libvirt networks that ask for forwarding.
         routed_families: The administrator has made the node a router for these: "ipv4", "ipv6".
@@ -58,6 +59,7 @@ class Site:
     isolated_bridges: Collection[str] = ()
     routed_bridges: Collection[str] = ()
     routed_families: Collection[str] = ()
+    further_ports: Collection[int | str] = ()
 
 
 def render_tables(site: Site, known: Sequence[Port] = ()) -> str:
@@ -73,7 +75,7 @@ def render_tables(site: Site, known: Sequence[Port] = ()) -> str:
             "ip": sorted(x for x in site.addresses if ":" not in x),
             "ip6": sorted(x for x in site.addresses if ":" in x),
         },
-        tcp=[port for purpose in purposes for port in ports.RESERVED["tcp", purpose]],
+        tcp=[*(x for each in purposes for x in ports.RESERVED["tcp", each]), *site.further_ports],
         udp=ports.RESERVED["udp", "cluster"],
         prefixes=PORT_PREFIXES,
         nat_interfaces=NAT_INTERFACES,

@@ -15,6 +15,7 @@ from agent.cluster.floating_ip import find_virtual_ip
 from agent.cluster.pacemaker import cib
 from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
 from agent.cluster.peer_config import read_known_addresses
+from agent.cluster.previous_release.channels import list_open_ports
 from agent.core.process import run
 from agent.network.baseline.nftables import Site
 from agent.node.guest_interfaces import PORT_PREFIXES, list_own_addresses
@@ -36,6 +37,7 @@ def read_site() -> Site:
         addresses=own | others | virtual,
         macs=macs | _list_neighbour_macs(others - virtual),
         has_ceph=CEPH_RULES.exists(),
+        further_ports=list_open_ports(),
         isolated_bridges=_list_isolated_bridges(links, {x["ifname"] for x in used}),
         routed_bridges=sorted(filter(PLAIN_NAME.fullmatch, _list_routed_bridges())),
         routed_families=[family for family in ("ipv4", "ipv6") if _is_router(family)],

@@ -20,6 +20,8 @@ from agent.runtime.tasks.operations import (
 TASK_WARNINGS = "task-warnings"
 FIREWALL_EXCEPTIONS = "firewall-exceptions"
 JOBS_IN_CONFIGURATION = "jobs-in-configuration"
+# A member has the first from 0.5.0 on, and the second once it cannot return to tunnelled ports.
+ONE_CHANNEL, ONLY_ONE_CHANNEL = "one-channel", "only-one-channel"
 # The previous release refuses a setting if a member does not list its feature.
 _ASKED_BY_PREVIOUS_RELEASE = (
     *("read-only-repositories", "pool-firewalls", "growing-groups", "large-sections"),
@@ -52,9 +54,9 @@ def list_tasks(request: TaskListRequest) -> TaskList:
 def list_features(_request: Request) -> tuple[str, ...]:
     """List the shared settings that this release can read, for the other members."""
     # These are used without being asked for, so a rollback must no longer be possible.
-    automatic = FIREWALL_EXCEPTIONS, JOBS_IN_CONFIGURATION
+    automatic = FIREWALL_EXCEPTIONS, JOBS_IN_CONFIGURATION, ONLY_ONE_CHANNEL
     lasting = () if ROLLBACK_SNAPSHOT_MARKER.exists() else automatic
-    return *_ASKED_BY_PREVIOUS_RELEASE, TASK_WARNINGS, *lasting
+    return *_ASKED_BY_PREVIOUS_RELEASE, TASK_WARNINGS, ONE_CHANNEL, *lasting
 
 
 def have_all_members(feature: str) -> bool:

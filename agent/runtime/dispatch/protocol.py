@@ -20,6 +20,10 @@ ROUTE = "/v1/operations/{name}"
 CONSOLE_ROUTE = "/v1/console"
 # After its first Reply, the client sends a file; see agent.service.uploads.
 UPLOAD_ROUTE = "/v1/upload"
+# After its first Reply, a member sends firmware state; see agent.ownership.firmware_transfer.
+FIRMWARE_ROUTE = "/v1/firmware"
+# A GET returns a file of the template store to a member; see agent.service.template_files.
+TEMPLATE_ROUTE = "/v1/templates/"
 # A GET returns a status report to root or a member; see agent.service.reports.
 REPORT_ROUTE = "/{subject}"
 MAX_CALL_BYTES = 2**20

@@ -15,8 +15,10 @@ from agent.bmc import section as bmc
 from agent.cluster import operations as cluster
 from agent.cluster import peer_config
 from agent.cluster.clock import peers
-from agent.cluster.network import csync2, firewall, hosts
+from agent.cluster.network import firewall, hosts
 from agent.cluster.pacemaker import cib, corosync_conf
+from agent.cluster.paths import COPIES, SHARED_SECRET
+from agent.cluster.previous_release import csync2
 from agent.cluster.store.digests import get_digests_path, read_digests
 from agent.cluster.store.registry import Watcher
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -47,6 +49,7 @@ from agent.ownership import unfinished
 from agent.service.reconcile.guests import RECORDS, reconcile_guests, update_guests
 from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair, Update
+from agent.service.reconcile.previous_release import reconcile_previous_release
 from agent.service.reconcile.private_files import reconcile_private_files
 from agent.service.reconcile.records import reconcile_records, update_records
 from agent.service.reconcile.storages import (
@@ -120,13 +123,21 @@ RECONCILERS = (
         "members",
         peer_config.reconcile_members,
         inputs=(
-            *(csync2.SHARED_SECRET, get_digests_path(Watcher.TOKENS)),
+            *(SHARED_SECRET, get_digests_path(Watcher.TOKENS)),
             *(hosts.PATH, csync2.SECRET, csync2.SENDING, csync2.RECEIVING, firewall.PATH),
             peers.SOURCES,
         ),
         needs=IN_SERVICE,
         unit="slipway-members.service",
         period=60,
+    ),
+    Reconciler(
+        "previous-release",
+        reconcile_previous_release,
+        inputs=(corosync_conf.PATH,),
+        needs=(*IN_SERVICE, MEMBER),
+        period=60,
+        timeout=600,
     ),
     _for_members(
         "certificates", lambda: cluster.refresh_credentials(Request()), Watcher.CERTIFICATES
@@ -135,8 +146,8 @@ RECONCILERS = (
         "guests",
         reconcile_guests,
         Watcher.GUESTS,
-        *(definitions.LIBVIRT_DEFINITIONS_DIR, LXC_DIR, csync2.COPIES),
-        *(csync2.SHARED_SECRET, *RECORDS),
+        *(definitions.LIBVIRT_DEFINITIONS_DIR, LXC_DIR, COPIES),
+        *(SHARED_SECRET, *RECORDS),
         update=update_guests,
     ),
     _for_members(

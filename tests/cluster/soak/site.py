@@ -149,7 +149,7 @@ def open_site():
         for node in members:
             sh(node, f"virsh pool-define-as nas dir --target {NAS}; virsh pool-autostart nas")
             sh(node, "virsh pool-start nas")
-            sh(node, "systemctl enable --now slipway-overview.socket slipway-watch.service")
+            sh(node, "systemctl enable --now slipway-api.socket slipway-watch.service")
         for name, node in zip(WRITERS, members):
             writers.make_disk(site.share / name)
             writers.define_machine(Shell(node), name, writers.in_file(f"{NAS}/{name}"))

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from agent.cluster.network import tunnel
+from agent.cluster.previous_release import channels
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.process import run
@@ -53,7 +54,7 @@ def test_only_root_reaches_the_reports_and_the_tunnel(tmp_path):
         targets = [(ports.OVERVIEW, "127.0.0.1"), (ports.TEMPLATES, "127.0.0.1")]
         for port, host in targets:
             stack.enter_context(socket.create_server((host, port)))
-        for _, port, local in tunnel.PORTS:
+        for _, port, local in (*tunnel.PORTS, *channels.TUNNELS):
             stack.enter_context(socket.create_server(("127.0.0.1", local)))
             stack.enter_context(socket.create_server(("::1", local), family=socket.AF_INET6))
             targets += [(local, "127.0.0.1"), (local, "::1"), (port, "192.0.2.2")]

@@ -16,7 +16,8 @@ from agent import __version__
 from agent.cluster import kit, kit_tables
 from agent.cluster.clock import peers
 from agent.cluster.forming import member_files
-from agent.cluster.network import csync2, firewall, tunnel
+from agent.cluster.network import firewall, tunnel
+from agent.cluster.previous_release import csync2
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
 from agent.cluster.trust.state_dir import ClusterStateDir

@@ -27,7 +27,7 @@ def evaluate_cluster(found: Overview) -> Iterator[Problem]:
             name=f"{found.node}/overview",
             level="danger",
             what=f"this node's overview service {found.cluster.error}",
-            todo="journalctl -b -u slipway-overview.socket -u slipway-api",
+            todo="journalctl -b -u slipway-api",
         )
     if found.alone:
         return

@@ -20,6 +20,7 @@ from agent.cluster import join_tokens, reconcile, removal_cleanup
 from agent.cluster.enrolment import server
 from agent.cluster.enrolment.application import RATE, EnrolmentEndpoint
 from agent.cluster.network import libvirt, tunnel
+from agent.cluster.previous_release import channels
 from agent.cluster.trust import authority, identity, server_certificate, token
 from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.records import (
@@ -35,6 +36,7 @@ from agent.core import ports
 from agent.core.process import run
 from agent.core.rate_limit import RateLimit
 from image.tryout.wait import wait_until
+from tests.previous_channels import serving_previous_release
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import RUN, own_folders, own_network
@@ -158,9 +160,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         run(["ip", "address", "add", f"{ADDRESS}/32", "dev", "lo"])
         made = Cluster(tmp_path_factory.mktemp("machines"))
         leave(made)
+        stack.enter_context(serving_previous_release())
         tunnel.configure((ADDRESS,), made.folder)
         libvirt.link_certificates(made.folder)
-        for _, port, _ in tunnel.PORTS:
+        for _, port, _ in (*tunnel.PORTS, *channels.TUNNELS):
             service = stack.enter_context(ThreadingTCPServer(("127.0.0.1", port), Greet))
             threading.Thread(target=service.serve_forever).start()
             stack.callback(service.shutdown)

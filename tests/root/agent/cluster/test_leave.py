@@ -13,6 +13,7 @@ from agent.cluster.pacemaker.corosync_conf import READER
 from agent.cluster.pacemaker.crm_mon import parse_status
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.pacemaker.sbd import SbdState
+from agent.cluster.previous_release import channels
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import wait
@@ -132,8 +133,9 @@ def test_what_it_had_of_the_cluster_is_gone(
             leave.become_standalone(folder)
         corosync_conf.PATH.unlink()
         ACTIVE.mkdir()
-        for unit in (*units.SERVICES, *units.TRANSPORT, *units.ON_DEMAND, "other.service"):
+        for unit in (*units.SERVICES, *units.TRANSPORT, *units.ON_DEMAND, *channels.UNITS):
             (ACTIVE / unit).touch()
+        (ACTIVE / "other.service").touch()
         run(["nft", "add table inet slipway_tunnel; add table inet other"])
         for _ in range(2):
             leave.become_standalone(folder)

@@ -10,15 +10,18 @@ import pytest
 
 from agent.cluster import local_daemons, peer_config, transport, units
 from agent.cluster.clock import peers
-from agent.cluster.network import csync2, firewall, hosts, libvirt, tunnel
+from agent.cluster.network import firewall, hosts, libvirt, tunnel
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.corosync_conf import READER
+from agent.cluster.paths import SHARED_SECRET
+from agent.cluster.previous_release import csync2
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import wait
 from agent.core.errors import TransientError
 from agent.core.template import TEMPLATES
 from agent.node.systemd import Unit
 from tests.places import DATA
+from tests.previous_channels import serving_previous_release
 from tests.unit.agent.own_node import install, own_folders, stand_in
 from tests.unit.fake_time import FakeTime
 
@@ -64,7 +67,7 @@ def node(tmp_path: Path) -> Iterator[None]:
 
 
 def test_the_units_of_a_member_are_in_the_package() -> None:
-    own = [name for name in (*units.SERVICES, *units.PCSD_SOCKETS) if name != "csync2.socket"]
+    own = (*units.SERVICES, *units.PCSD_SOCKETS)
     assert all(name and list(UNITS.glob(f"{name}*")) for name in own)
 
 
@@ -73,7 +76,6 @@ def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.Monkey
     addresses = {"eth0": [ip_interface("10.77.0.1/24")]}
     monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: made)
     monkeypatch.setattr(peer_config, "read_local_addresses", lambda: addresses)
-    csync2.SHARED_SECRET.write_text("Corosync's")
     with pytest.raises(TransientError, match="addresses in the cluster: 10.77.0.1, 10.77.1.1"):
         peer_config.refresh_peer_config(systemd)
     addresses["eth1"] = [ip_interface("10.77.1.1/24")]
@@ -88,6 +90,13 @@ def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.Monkey
     assert "10.77.0.0/23" in firewall.PATH.read_text()
     assert "snat to 10.77.1.1" in firewall.PATH.read_text()
     assert "10.77.0.3 node3\n" in hosts.PATH.read_text()
+    assert not csync2.FOLDER.exists() and "30865" not in firewall.PATH.read_text()
+
+
+def test_csync2_has_its_files_only_while_the_previous_release_is_served() -> None:
+    SHARED_SECRET.write_text("Corosync's")
+    with serving_previous_release():
+        csync2.configure(["node1", "node2"], "node1")
     assert f"={csync2.RECEIVING}\n" in (UNITS / "csync2@.service.d/slipway.conf").read_text()
     sending, receiving = (
         (x / "csync2.cfg").read_text() for x in (csync2.SENDING, csync2.RECEIVING)
@@ -96,13 +105,19 @@ def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.Monkey
     assert "node2.tunnel" in receiving
     key = csync2.SECRET.read_text()
     assert "Corosync" not in key and csync2.SECRET.stat().st_mode & 0o777 == 0o600
-    csync2.SHARED_SECRET.write_text("renewed")
-    peer_config.refresh_peer_config(systemd)
+    SHARED_SECRET.write_text("renewed")
+    with serving_previous_release():
+        csync2.configure(["node1", "node2"], "node1")
     assert csync2.SECRET.read_text() != key
+    csync2.configure(["node1", "node2"], "node1")
+    assert not csync2.FOLDER.exists()
 
 
 def test_copies_are_sent_whatever_csync2_remembers() -> None:
-    csync2.send_files("node1", [Path("/a")], ["node2", "node3"])
+    with pytest.raises(TransientError, match="not open yet"):
+        csync2.send_files("node1", [Path("/a")], ["node2"])
+    with serving_previous_release():
+        csync2.send_files("node1", [Path("/a")], ["node2", "node3"])
     common = f"{csync2.SENDING} csync2 -N node1.tunnel -B"
     assert RAN.read_text() == f"{common} -F -m /a\n{common} -P node2,node3 -u /a\n"
 

@@ -9,8 +9,8 @@ from xml.etree.ElementTree import Element
 
 import pytest
 
-from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.pacemaker.guard import add_property
+from agent.cluster.paths import SHARED_SECRET
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically

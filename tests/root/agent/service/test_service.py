@@ -25,6 +25,7 @@ from agent.core.caller import Caller, Role, acting_as
 from agent.core.command_plan import command, plan_create_directory
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Plan, Request, apply_plan
+from agent.core.process import run
 from agent.core.progress import Message, listening
 from agent.runtime.dispatch import client, protocol, router
 from agent.runtime.dispatch.protocol import Call
@@ -32,6 +33,7 @@ from agent.runtime.tasks import files
 from agent.runtime.tasks.files import TaskFiles
 from agent.service.server import CONNECTIONS_PER_CLIENT
 from image.tryout.wait import wait_until
+from tests.previous_channels import serving_previous_release
 from tests.root.agent.service.clients import NOBODY, connect_as, read_audit_log
 from tests.unit.agent.service import samples
 from tests.unit.agent.service.conftest import now
@@ -154,13 +156,21 @@ def test_a_malformed_body_is_refused(body, status):
         assert connection.recv(100).split()[1] == status
 
 
-def test_the_loopback_port_serves_reports_and_no_operations():
-    with requests.Session() as session:
+def test_the_previous_releases_port_serves_only_reports_and_only_while_it_is_needed():
+    def is_open():
+        return bool(run(["ss", "-Hlnt", f"sport = {ports.OVERVIEW}"]).stdout)
+
+    assert not is_open()
+    with serving_previous_release(), requests.Session() as session:
+        wait_for(is_open, "the port to open")
         session.trust_env = False
         base = f"http://127.0.0.1:{ports.OVERVIEW}"
         assert session.get(f"{base}/node").json() == {"parts": {"node": {}}}
         body = Call(caller=ALICE).model_dump_json()
         assert session.post(f"{base}/v1/operations/sample.whoami", body).status_code == 403
+        assert session.post(base + protocol.FIRMWARE_ROUTE, body).status_code == 403
+        assert session.get(f"{base}{protocol.TEMPLATE_ROUTE}SHA256SUMS").status_code == 403
+    wait_for(lambda: not is_open(), "the port to close")
 
 
 def test_one_account_cannot_take_all_connections():

@@ -17,6 +17,7 @@ def test_the_page_lists_what_the_firewall_closes() -> None:
     )[0]
     told = re.findall(r"^\| (UDP|TCP) ([0-9–]+) \|", section, re.MULTILINE)
     closed = {("TCP", str(each)) for each in firewall.TCP} | {("UDP", ports.COROSYNC)}
+    closed |= {("TCP", str(each)) for each in ports.RESERVED["tcp", "the previous release"]}
     # chrony restricts this port to members.
     restricted = closed | {("UDP", str(ports.NTP))}
     # Each mirror has its own table.

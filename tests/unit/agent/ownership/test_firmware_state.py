@@ -1,6 +1,6 @@
 """Firmware state between three nodes: the newest always wins, and nothing older overwrites it.
 
-Each node has its own folders. Sending is a copy of the file, as csync2 makes it.
+Each node has its own folders. Sending hands a file to the receiver's code directly.
 """
 
 import shutil
@@ -22,6 +22,7 @@ from agent.ownership import (
     running,
 )
 from agent.ownership.firmware_state import FirmwareState
+from agent.ownership.firmware_transfer import store_received_bundle
 from agent.ownership.takeover import prepare_firmware_for_start
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import STORAGES, VMS, vm_with
@@ -34,14 +35,15 @@ class Cluster:
     def __init__(self, folder, monkeypatch):
         self.folder, self.monkeypatch, self.cib = folder, monkeypatch, Memory()
         self.online = {"a", "b", "c"}
-        monkeypatch.setattr(firmware_sharing.csync2, "send_files", self.send)
+        monkeypatch.setattr(firmware_sharing, "send_bundles", self.send)
         monkeypatch.setattr(firmware_state.registry, "load", lambda: STORAGES)
 
-    def send(self, _own, files, nodes):
-        for node in nodes:
-            (self.folder / node / "COPIES").mkdir(parents=True, exist_ok=True)
-            for file in files:
-                shutil.copy2(file, self.folder / node / "COPIES")
+    def send(self, own, files):
+        for node, paths in files.items():
+            self[node]
+            for path in paths:
+                store_received_bundle(path.name, path.read_bytes())
+        self[own]
 
     def __getitem__(self, name):
         """Switch to a node's folders."""

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from agent.cluster.network import csync2
 from agent.cluster.paths import COPIES
+from agent.cluster.previous_release import csync2
 from agent.core.errors import SlipwayError
 from agent.ownership import query, report
 from agent.ownership.keys import (

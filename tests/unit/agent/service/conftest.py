@@ -31,7 +31,7 @@ SERVE = """import pathlib
 from agent.runtime.tasks import runner
 from tests.unit.agent.service.samples import serve
 runner.SYSTEMD_MARKER = pathlib.Path("/run/slipway")
-serve({}, {})"""
+serve({})"""
 # Like systemd, this starts the task in a session of its own, with default signal handlers.
 SYSTEMCTL = f"""id=${{3#*@}}; cd {TOP}
 setsid --fork env --default-signal {sys.executable} -m agent task run "${{id%.service}}" \\
@@ -45,7 +45,6 @@ class Service:
         self.unix.bind(str(protocol.SOCKET))
         self.unix.listen(128)
         protocol.SOCKET.chmod(0o666)
-        self.loopback = stack.enter_context(socket.create_server(("127.0.0.1", ports.OVERVIEW)))
         self.process = None
 
     def enrol(self, name, folder):
@@ -54,7 +53,7 @@ class Service:
         return issue_own_certificate(folder, self.ca, name, ["127.0.0.1"])
 
     def start(self):
-        descriptors = (self.unix.fileno(), self.loopback.fileno())
+        descriptors = (self.unix.fileno(),)
         argv = [sys.executable, "-c", SERVE.format(*descriptors)]
         self.process = subprocess.Popen(argv, cwd=TOP, pass_fds=descriptors)
         wait_until(is_listening, 120, "the service to listen", where="node1", interval=0.1)

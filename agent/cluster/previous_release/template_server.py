@@ -1,4 +1,4 @@
-"""Serves the node's templates, and the release of an upgrade, to the other members."""
+"""Serves the node's templates, and the release of an upgrade, to the previous release."""
 
 from __future__ import annotations
 
