@@ -20,6 +20,7 @@ DESTROYING = re.compile(
     r"|zfs (destroy|rollback|receive)|zpool (create|destroy|labelclear)|btrfs subvolume delete"
     r"|mdadm --(create|zero-superblock)|virsh (vol-delete|undefine|vol-wipe)|rm|shred|dd)\b"
 )
+DESTROYING_CALLS = {"rmtree", "delete_files", "undefine_vm"}
 SAFE = {"destructive_command", "plan_create_with_undo"}
 # Where else something is destroyed, and what proves that it is the right thing.
 PROVEN = {
@@ -34,6 +35,9 @@ PROVEN = {
     "agent/cluster/previous_release/csync2.py": "its configuration and key, which are derived",
     "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
     "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
+    "agent/core/file_calls.py": "`delete_files` is the words alone",
+    "agent/node/vm_calls.py": "`undefine_vm` is the words alone",
+    "agent/guests/vm/snapshots/files.py": "the work directory of the holder of the VM's lock",
     "agent/ownership/sync.py": "an HA-managed VM with the UUID of its copy; it is archived first",
     "agent/runtime/dispatch/ssh_sessions.py": "the script of a session deletes itself",
     "agent/lifecycle/first_boot/steps/secrets.py": "the folder is Slipway's own",
@@ -47,7 +51,7 @@ PROVEN = {
     "agent/ha/replication/align.py": "an interrupted transfer, which no guest can use",
     "agent/ha/replication/plan.py": "units with Slipway's name",
     "agent/ha/replication/snapshots.py": "a snapshot of syncoid that no target needs",
-    "agent/guests/vm/removal.py": "the firmware state of a deleted VM, which no other VM has",
+    "agent/guests/vm/removal.py": "a stopped VM by its UUID, and firmware state that no other has",
     "agent/guests/vm/renaming.py": "UEFI variables, once the VM uses their copy",
     "agent/network/node/trial.py": "the profile of a deleted interface, once that is confirmed",
     "agent/node/boot/fallback_menu.py": "the folder of an old system on an ESP",
@@ -77,7 +81,7 @@ PROVEN = {
 }
 # Steps that run a function, with an undo that `Command.mine` or `Command.makes` proves.
 PROVEN_UNDOS = [
-    ("agent/guests/vm/definition.py", "virsh undefine"),
+    ("agent/guests/vm/definition.py", "undefine_vm"),
     ("agent/guests/vm/migration/allocation.py", "virsh vol-delete"),
 ]
 
@@ -95,8 +99,8 @@ class Calls(ast.NodeVisitor):
         if not self.safe:
             program = [ast.Constant("virsh")] if name == "make_vm_argv" else []
             self.look(node, [*program, *node.args])
-            if name == "rmtree":
-                self.found.append((node.lineno, "rmtree"))
+            if name in DESTROYING_CALLS:
+                self.found.append((node.lineno, name))
         self.generic_visit(node)
         self.safe -= name in SAFE
 

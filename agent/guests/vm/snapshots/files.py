@@ -14,14 +14,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from agent.core.command_plan import (
-    Command,
-    command,
-    delete_tree_argv,
-    destructive_command,
-    plan_create_directory,
-)
+from agent.core.command_plan import Command, command, delete_tree_argv, destructive_command
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.file_calls import create_directory, delete_empty_directory, delete_files
 from agent.core.operation import apply_plan
 from agent.guest_model import firmware
 from agent.guest_model.vm import Vm
@@ -46,7 +41,7 @@ def plan_delete_work_directory(vm: Vm) -> Command:
 def open_work_directory(vm: Vm, size: int, *, dry_run: bool) -> Iterator[Path]:
     """Provide an empty directory with room for `size` bytes. Raises SlipwayError."""
     folder, delete = get_work_directory(vm), plan_delete_work_directory(vm)
-    apply_plan((delete,), dry_run=dry_run)
+    apply_plan([delete] if folder.exists() else [], dry_run=dry_run)
     if (free := shutil.disk_usage(POOL_PATH).free) < size:
         raise SlipwayError(
             f"the VM's memory needs up to {size >> 20} MiB here, but {free >> 20} MiB are free",
@@ -54,10 +49,11 @@ def open_work_directory(vm: Vm, size: int, *, dry_run: bool) -> Iterator[Path]:
             code=ErrorCode.CONFLICT,
         )
     try:
-        apply_plan((plan_create_directory(folder, "0700"),), dry_run=dry_run)
+        apply_plan([Command(create_directory(folder, 0o700))], dry_run=dry_run)
         yield folder
     finally:
-        apply_plan((replace(delete, may_fail=True),), dry_run=dry_run)
+        steps = delete_files(folder / STATE, folder / MEMORY), delete_empty_directory(folder)
+        apply_plan((Command(each, may_fail=True) for each in steps), dry_run=dry_run)
 
 
 def pack_state(definition: Vm, state: Mapping[str, bytes]) -> bytes:

@@ -71,9 +71,9 @@ def test_a_number_is_in_use_during_the_creation_and_free_after_a_failure(cluster
             create(cluster, 300, "db", node)
         with pytest.raises(SlipwayError, match="named web already exists"):
             create(cluster, 301, "web", node)
-        assert (list_used_numbers(Request()), cluster.numbers()) == ({300}, {})
+        assert (list_used_numbers(Request(), cluster), cluster.numbers()) == ({300}, {})
         raise OSError
-    assert list_used_numbers(Request()) == set()
+    assert list_used_numbers(Request(), cluster) == set()
 
 
 def test_a_creation_under_a_used_name_leaves_that_guests_number(cluster):
@@ -86,7 +86,7 @@ def test_a_creation_under_a_used_name_leaves_that_guests_number(cluster):
 def test_a_deleted_guest_frees_its_number_without_a_write(cluster):
     create(cluster, 100, "web")
     cluster.undefine("vm-web")
-    assert (list_used_numbers(Request()), cluster.writes) == (set(), 2)
+    assert (list_used_numbers(Request(), cluster), cluster.writes) == (set(), 2)
     cluster.define("vm-other")
     assert cluster.numbers() == {"vm-other": 101}
     create(cluster, 100, "db")
@@ -107,11 +107,11 @@ def test_a_creation_that_lost_its_power(cluster, was_defined):
     if was_defined:
         cluster.define("vm-web", "node2", claim=False)
     cluster.online.remove("node2")
-    assert list_used_numbers(Request()) == {300}
+    assert list_used_numbers(Request(), cluster) == {300}
     cluster.online.add("node2")
-    assert list_used_numbers(Request()) == ({300} if was_defined else set())
+    assert list_used_numbers(Request(), cluster) == ({300} if was_defined else set())
     with cluster.on("node2"):
-        cluster.publish()
+        cluster.publish(["vm-web"], cluster)
     if not was_defined:
         create(cluster, 300, "web", "node2")
     assert cluster.numbers() == {"vm-web": 300}
@@ -154,12 +154,12 @@ def test_the_guests_of_joining_nodes_keep_their_numbers_unless_they_are_taken(cl
         create(cluster, number, name, node)
     assert (cluster.numbers(), cluster.writes) == ({"vm-a": 205}, 0)
     cluster.formed = True
-    cluster.publish()
+    cluster.publish(["vm-web"], cluster)
     with pytest.raises(SlipwayError, match="already exists"):
         create(cluster, 205, "d")
     assert cluster.numbers() == {"vm-a": 205}
     with cluster.on("node2"):
-        cluster.publish()
+        cluster.publish(["vm-web"], cluster)
     assert cluster.numbers() == {"vm-a": 205, "vm-b": 101, "vm-c": 100}
 
 
@@ -167,7 +167,7 @@ def test_a_standalone_node_does_not_list_a_container_that_has_no_configuration_y
     cluster.formed = False
     with reserving_number(205, "container", "incomplete", cluster):
         cluster.define("container-incomplete", claim=False)
-        assert (cluster.numbers(), list_used_numbers(Request())) == ({}, {205})
+        assert (cluster.numbers(), list_used_numbers(Request(), cluster)) == ({}, {205})
 
 
 def test_without_quorum_only_numbered_guests_are_listed(cluster):
