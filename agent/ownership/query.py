@@ -8,11 +8,11 @@ from pathlib import Path
 from xml.etree.ElementTree import Element
 
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import corosync_conf, guard
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import read_section
 from agent.cluster.paths import COPIES
 from agent.cluster.snapshot import ClusterSnapshot
-from agent.core.errors import CommandFailed, CommandTimeout, TransientError
+from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
@@ -288,7 +288,7 @@ def _read_members(
     """
     if made := corosync_conf.read_corosync_conf():
         members = frozenset(node.name for node in made.nodes)
-        if keys is not None and _is_cib_of_this_membership(cluster):
+        if keys is not None and cluster.is_of_this_membership():
             return members, members
         if cluster.view is not None and cluster.view.quorate:
             return members, frozenset(cluster.view.online)
@@ -296,14 +296,6 @@ def _read_members(
         "this node is in no cluster with quorum, or its Pacemaker does not answer",
         hint="slipway cluster status",
     )
-
-
-def _is_cib_of_this_membership(cluster: ClusterSnapshot) -> bool:
-    """Such a CIB has been synchronized. This is much cheaper to find out than crm_mon's report."""
-    with suppress(CommandFailed, CommandTimeout):
-        ring = guard.parse_prepared_ring(cluster.configuration)
-        return ring is not None and guard.read_membership() == guard.Membership(ring, quorate=True)
-    return False
 
 
 def require_definitions_state(refused: Path) -> DefinitionsState:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from pathlib import Path
 
 from agent.access.sign_in.apply import require_enrolment
@@ -24,7 +25,7 @@ from agent.cluster.store.registry import Watcher
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.configuration import paths as configuration
 from agent.configuration.model import load_sections
-from agent.configuration.sync import synchronize
+from agent.configuration.sync import are_applied, synchronize
 from agent.core.operation import Request
 from agent.core.process import run
 from agent.guest_model import mappings
@@ -76,6 +77,10 @@ NOTES = (unfinished.FOLDER, unfinished.VOLATILE)
 
 def _reconcile_configuration() -> list[str]:
     return synchronize(load_sections().values()).list_obstacles()
+
+
+def _update_configuration(changed: Collection[Path]) -> list[str]:
+    return [] if are_applied(load_sections().values(), changed) else _reconcile_configuration()
 
 
 def _reconcile_ceph() -> list[str]:
@@ -178,6 +183,7 @@ RECONCILERS = (
         after=(configuration.RUNTIME / "status.json", get_digests_path(Watcher.CONFIGURATION)),
         unit="slipway-configuration.service",
         retry=30,
+        update=_update_configuration,
     ),
     Reconciler(
         "baseline",
