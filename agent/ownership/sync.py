@@ -25,7 +25,7 @@ from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.ownership import archive, query, running
 from agent.ownership.archive import archive_definition
 from agent.ownership.claims import ClaimConflictError, commit_claims
-from agent.ownership.copies import refresh_copy, write_copy
+from agent.ownership.copies import finish_staged_changes, refresh_copy, write_copy
 from agent.ownership.firmware_state import FirmwareState
 from agent.ownership.keys import (
     OwnershipClaim,
@@ -229,6 +229,9 @@ def synchronize(keys: Collection[str] | None, cluster: ClusterSnapshot) -> None:
             cluster.refresh()
             state = query.read_definitions_state(REFUSED_START_DIR, keys, cluster)
         may_be_outdated = False
+        if finish_staged_changes(keys, cluster):
+            cluster.refresh()
+            continue
         if keys is None:
             announce_member(state.own, cluster, state.records)
         state = _update_copies(state, keys, cluster)

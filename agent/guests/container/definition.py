@@ -31,6 +31,7 @@ from agent.ha.model import HaResource, parse_ha_resources
 from agent.ownership.copies import write_copy
 from agent.ownership.ha_containers import read_owned_container
 from agent.ownership.keys import hash_definition, make_guest_key
+from agent.ownership.publishing import store_managed_definition
 
 
 class _Named(Protocol):
@@ -160,9 +161,9 @@ def plan_store(
     text = with_disks(config.text, name, record) if record else config.text
     commands = []
     if copy:
-        commands.append(
-            replace(plan_write_file(copy, text, "0600"), call=partial(write_copy, copy, text))
-        )
+        write = partial(write_copy, copy, text)
+        store = partial(store_managed_definition, container.key, text, write, container.cluster)
+        commands.append(replace(plan_write_file(copy, text, "0600"), call=store))
     if (folder / CONFIG_FILE).exists():
         commands.append(plan_replace_file(folder / CONFIG_FILE, text))
     if record and (folder / METADATA_FILE).exists():

@@ -40,7 +40,7 @@ from agent.ownership.archive import archive_definition
 from agent.ownership.copies import write_copy
 from agent.ownership.keys import GuestKind, definition_copy_path, make_guest_key
 from agent.ownership.limits import MAX_DEFINITION_BYTES
-from agent.ownership.publishing import publish
+from agent.ownership.publishing import publish, store_managed_definition
 from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 
 Edit = Callable[[Vm], Vm]
@@ -191,11 +191,15 @@ def _check_disks_may_change(vm: VmState, new: Vm) -> None:
         return
     check_runs_nowhere_else("vm", vm.name, vm, vm.cluster)
     if vm.running:
-        raise SlipwayError(
-            f"the VM {vm.name} has started during the change of its disks",
-            hint="Repeat the command.",
-            code=ErrorCode.CONFLICT,
-        )
+        raise _make_started_error(vm.name)
+
+
+def _make_started_error(name: str) -> SlipwayError:
+    return SlipwayError(
+        f"the VM {name} has started during the change of its disks",
+        hint="Repeat the command.",
+        code=ErrorCode.CONFLICT,
+    )
 
 
 def _check_size(definition: Vm) -> None:
@@ -218,10 +222,18 @@ def _store(vm: VmState, new: Vm) -> None:
     # more of the node than a definition does, so it counts only if the old definition passes.
     if (problem := _find_problem(new)) and not _find_problem(vm.stored):
         raise SlipwayError(f"libvirt rejects the change: {problem}", code=ErrorCode.INVALID)
-    if hypervisor.is_persistent(vm.name):
-        _define(new)
-    with file_lock(running.WATCH_LIST_DIR / f"{vm.key}.lock"):
-        write_copy(definition_copy_path(vm.key), new.with_persistent_tpm().xml)
+    text = new.with_persistent_tpm().xml
+    needs_stop = not vm.running and copy_disks_from_running_vm(new, vm.stored) != new
+
+    def write() -> None:
+        if needs_stop and hypervisor.is_active(vm.name):
+            raise _make_started_error(vm.name)
+        if hypervisor.is_persistent(vm.name):
+            _define(new)
+        with file_lock(running.WATCH_LIST_DIR / f"{vm.key}.lock"):
+            write_copy(definition_copy_path(vm.key), text)
+
+    store_managed_definition(vm.key, text, write, vm.cluster)
 
 
 def _find_problem(definition: Vm) -> str:

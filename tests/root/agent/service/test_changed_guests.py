@@ -1,5 +1,7 @@
 """A change of one guest is published with one write, and members handle only that guest."""
 
+import os
+
 import pytest
 
 from agent.cluster.pacemaker import cib, guard
@@ -7,13 +9,14 @@ from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.digests import get_digests_path
 from agent.cluster.store.registry import KEY_ROTATION, REPLICATION_KEYS, Watcher
 from agent.core import process
-from agent.core.errors import TransientError
+from agent.core.errors import SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.node import hypervisor
 from agent.ownership import query
 from agent.ownership.claims import commit_claims
+from agent.ownership.copies import STAGED_DIR
 from agent.ownership.keys import OwnershipClaim, definition_copy_path, hash_definition, parse_claim
-from agent.ownership.publishing import publish
+from agent.ownership.publishing import publish, store_managed_definition
 from agent.ownership.sealing import DefinitionCipher
 from agent.service.reconcile import guests, records
 from tests.root.agent.counted_member import counted_member
@@ -126,3 +129,69 @@ def test_nothing_changes_without_quorum(member, monkeypatch):
     with pytest.raises(TransientError, match="no cluster with quorum"):
         publish(["vm-alone"], ClusterSnapshot())
     assert definition_copy_path("vm-alone").exists()
+
+
+@pytest.fixture
+def managed(member):
+    """An HA-managed container of this node, as its key and its copy."""
+    key = f"container-c{len(ClusterSnapshot().texts())}"
+    write_atomically(copy := definition_copy_path(key), "old")
+    write_atomically(query.HA_MARKER_DIR / key, "")
+    resource = f"""<primitive id="{key}" class="ocf" provider="heartbeat" type="Dummy">
+    <instance_attributes id="{key}-a"><nvpair id="{key}-c" name="config" value="{copy}"/>
+    </instance_attributes></primitive>"""
+    process.run(["cibadmin", "--create", "--scope", "resources", "--xml-text", resource])
+    publish([key], ClusterSnapshot())
+    assert read_stored(key) == "old"
+    return key, copy
+
+
+def read_stored(key):
+    return DefinitionCipher().open(key, read_claim(key))
+
+
+def test_an_ha_managed_guests_claim_changes_first_and_once(member, managed):
+    (key, copy), cluster = managed, ClusterSnapshot()
+
+    def write():
+        assert (read_stored(key), copy.read_text()) == ("new", "old")
+        copy.write_text("new")
+
+    def change():
+        store_managed_definition(key, "new", write, cluster)
+        publish([key], cluster)
+
+    assert list_programs(member, change).count("--modify") == 1
+    assert (read_stored(key), copy.read_text()) == ("new", "new")
+
+
+def test_a_failover_during_a_change_leaves_nothing_of_it(managed):
+    (key, copy), cluster = managed, ClusterSnapshot()
+    cluster.texts()
+    change_elsewhere(key, "old", 2)
+    with pytest.raises(SlipwayError, match="has moved to node2"):
+        store_managed_definition(key, "new", lambda: copy.write_text("new"), cluster)
+    assert (read_stored(key), copy.read_text()) == ("old", "old")
+
+
+def test_a_copy_that_cannot_be_written_reverts_the_claim(managed):
+    key, copy = managed
+    with pytest.raises(OSError):
+        store_managed_definition(key, "new", lambda: (copy / "x").touch(), ClusterSnapshot())
+    assert (read_stored(key), copy.read_text()) == ("old", "old")
+
+
+@pytest.mark.parametrize("result", ["old", "new"], ids=["before the claim", "before the copy"])
+def test_after_a_crash_the_claim_decides(managed, result):
+    key, copy = managed
+    if not (pid := os.fork()):
+        try:
+            if result == "old":
+                guard.modify_cib = lambda *_, **_options: os._exit(0)
+            store_managed_definition(key, "new", lambda: os._exit(0), ClusterSnapshot())
+        finally:
+            os._exit(1)
+    assert os.waitpid(pid, 0)[1] == 0
+    publish([key], ClusterSnapshot())
+    assert (read_stored(key), copy.read_text()) == (result, result)
+    assert not list(STAGED_DIR.iterdir())
