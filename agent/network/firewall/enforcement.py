@@ -10,7 +10,7 @@ import os
 import re
 import socket
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
@@ -38,6 +38,8 @@ LOCK, PORTS = RUNTIME / "lock", RUNTIME / "ports.json"
 INDEX = RUNTIME / "index"
 # VMs whose status is older than this file have been checked for new NICs.
 LAST_LOOK = RUNTIME / "last-look"
+# While this file exists, PORTS has all ports of the guests in GUEST_NAMES. Hooks keep it so.
+COMPLETE = RUNTIME / "complete"
 WATCHED_PATHS = (FOLDER, cluster_firewall.PATH)
 _PORT_LIST = TypeAdapter(list[GuestPort])
 
@@ -52,17 +54,20 @@ def apply_firewall(config: FirewallConfig, node: str) -> list[str]:
     members = _list_member_addresses()
     with file_lock(LOCK):
         # This comes first, so that a change is reverted even if the disk is full.
-        _load(nftables.render_node_table(config, node, members))
+        _load(rules := nftables.render_node_table(config, node, members))
+        known = _read_guest_names() if COMPLETE.exists() else []
+        COMPLETE.unlink(missing_ok=True)
         for path, text in _format_settings(config).items():
             if write_if_changed(path, text):
                 INDEX.unlink(missing_ok=True)
-    return sync_tables()
+        write_if_changed(BOOT_RULES, rules)
+    return _filter_running_guests(known)
 
 
 def _disable() -> None:
     with file_lock(LOCK):
         _load(_format_deletion(nftables.NODE_TABLE) + _format_deletion(nftables.GUEST_TABLE))
-        for path in (GUEST_NAMES, BOOT_RULES, PORTS, INDEX, SETTINGS):
+        for path in (COMPLETE, GUEST_NAMES, BOOT_RULES, PORTS, INDEX, SETTINGS):
             path.unlink(missing_ok=True)
 
 
@@ -76,6 +81,16 @@ def has_settings(config: FirewallConfig) -> bool:
     """Return whether this node's copies of the settings are those of an enabled firewall."""
     files = _format_settings(config).items()
     return all(path.exists() and path.read_bytes() == text.encode() for path, text in files)
+
+
+def is_in_force(config: FirewallConfig) -> bool:
+    """Return whether these settings were loaded without a problem, and the node's files match."""
+    members = _list_member_addresses()
+    with file_lock(LOCK):
+        if not (config.enabled and COMPLETE.exists() and BOOT_RULES.exists()):
+            return False
+        rules = nftables.render_node_table(config, local_node_name(), members)
+        return has_settings(config) and BOOT_RULES.read_bytes() == rules.encode()
 
 
 def _format_settings(config: FirewallConfig) -> dict[Path, str]:
@@ -107,10 +122,11 @@ def _list_member_addresses() -> list[str]:
     return [*(address for node in conf.nodes for address in node.addresses), *listed]
 
 
-def _filter_running_guests() -> list[str]:
+def _filter_running_guests(skipped: Collection[str] = ()) -> list[str]:
+    """skipped: the guests whose ports are known."""
     # The guests are queried without the lock, because a starting guest's hook may wait for it.
     found = query.Found()
-    guests = _read_settings().filtered_guests
+    guests = _read_settings().filtered_guests.keys() - skipped
     for find in (query.find_vm_ports, query.find_container_ports) if guests else ():
         try:
             find(guests, found)
@@ -120,6 +136,10 @@ def _filter_running_guests() -> list[str]:
         known = _read_ports()
         # A known port keeps its MAC address, which a container could have changed since.
         _load_guest_table([*found.ports, *known, *_list_arrivals(known, found)])
+        if found.problems:
+            COMPLETE.unlink(missing_ok=True)
+        else:
+            COMPLETE.touch()
     return found.problems
 
 
@@ -147,7 +167,11 @@ def filter_changed_vms() -> None:
 
 def is_filtered(guest: str) -> bool:
     """Return whether this node's copy of the settings gives a guest a firewall."""
-    return GUEST_NAMES.exists() and guest in GUEST_NAMES.read_text().splitlines()
+    return guest in _read_guest_names()
+
+
+def _read_guest_names() -> list[str]:
+    return GUEST_NAMES.read_text().splitlines() if GUEST_NAMES.exists() else []
 
 
 def filter_starting_guest(found: query.Found, *, arriving: bool = False) -> None:

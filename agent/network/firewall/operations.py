@@ -13,6 +13,7 @@ from pydantic import Field
 from agent.access.section import SECTION as ACCESS
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import list_node_names
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import (
     Change,
     change_section,
@@ -196,16 +197,17 @@ def read_firewall(_request: Request) -> FirewallStatus:
 
 
 @operation("firewall.set", role=ADMINISTRATOR, changes=True)
-def change_firewall(request: SetRequest) -> Change:
+def change_firewall(request: SetRequest, cluster: ClusterSnapshot) -> Change:
     """Enable or disable the firewall, or change the settings of all nodes."""
-    return _update(request, "cluster", "")
+    return _update(request, cluster, "cluster", "")
 
 
 @operation("firewall.node", role=ADMINISTRATOR, changes=True)
-def change_node_firewall(request: SetNodeRequest) -> Change:
+def change_node_firewall(request: SetNodeRequest, cluster: ClusterSnapshot) -> Change:
     """Change a node's policy."""
     return _change(
         request,
+        cluster,
         "node",
         request.name,
         lambda old: plan.update(old, "node", request.name, {"policy": request.policy}),
@@ -213,55 +215,57 @@ def change_node_firewall(request: SetNodeRequest) -> Change:
 
 
 @operation("firewall.guest", role=ADMINISTRATOR, changes=True)
-def change_guest_firewall(request: SetGuestRequest) -> Change:
+def change_guest_firewall(request: SetGuestRequest, cluster: ClusterSnapshot) -> Change:
     """Give a guest a firewall, or change its settings."""
-    return _update(request, "guest", request.name)
+    return _update(request, cluster, "guest", request.name)
 
 
 @operation("firewall.pool", role=ADMINISTRATOR, changes=True)
-def change_pool_firewall(request: SetGuestRequest) -> Change:
+def change_pool_firewall(request: SetGuestRequest, cluster: ClusterSnapshot) -> Change:
     """Give a pool a firewall for its new guests, or change its settings."""
-    return _update(request, "pool", request.name)
+    return _update(request, cluster, "pool", request.name)
 
 
 @operation("firewall.address-set", role=ADMINISTRATOR, changes=True)
-def change_address_set(request: SetAddressesRequest) -> Change:
+def change_address_set(request: SetAddressesRequest, cluster: ClusterSnapshot) -> Change:
     """Create an address set, or replace its addresses."""
-    return _update(request, "address_set", request.name)
+    return _update(request, cluster, "address_set", request.name)
 
 
 @operation("firewall.remove", role=ADMINISTRATOR, changes=True)
-def remove_firewall_entry(request: RemoveRequest) -> Change:
+def remove_firewall_entry(request: RemoveRequest, cluster: ClusterSnapshot) -> Change:
     """Remove the firewall of a node or guest, or an unused group or address set."""
     level, name = request.level, request.name
-    return _change(request, level, name, lambda old: plan.remove(old, level, name), "remove")
+    return _change(
+        request, cluster, level, name, lambda old: plan.remove(old, level, name), "remove"
+    )
 
 
 @operation("firewall.rule.add", role=ADMINISTRATOR, changes=True)
-def add_firewall_rule(request: AddRuleRequest) -> Change:
+def add_firewall_rule(request: AddRuleRequest, cluster: ClusterSnapshot) -> Change:
     """Add a rule."""
     level, name, rule, position = request.level, request.name, request.rule, request.position
     edit = partial(plan.insert_rule, level=level, name=name, rule=rule, position=position)
-    return _change(request, level, name, edit, "add a rule to")
+    return _change(request, cluster, level, name, edit, "add a rule to")
 
 
 @operation("firewall.rule.remove", role=ADMINISTRATOR, changes=True)
-def remove_firewall_rule(request: RemoveRuleRequest) -> Change:
+def remove_firewall_rule(request: RemoveRuleRequest, cluster: ClusterSnapshot) -> Change:
     """Remove a rule."""
     level, name = request.level, request.name
     edit = partial(_without_rule, request)
-    return _change(request, level, name, edit, f"remove rule {request.number} of")
+    return _change(request, cluster, level, name, edit, f"remove rule {request.number} of")
 
 
 @operation("firewall.rule.replace", role=ADMINISTRATOR, changes=True)
-def replace_firewall_rule(request: ReplaceRuleRequest) -> Change:
+def replace_firewall_rule(request: ReplaceRuleRequest, cluster: ClusterSnapshot) -> Change:
     """Change or move a rule in one step, so that no packet passes while it is missing."""
     level, name, position = request.level, request.name, request.position or request.number
 
     def edit(old: FirewallConfig) -> FirewallConfig:
         return plan.insert_rule(_without_rule(request, old), level, name, request.rule, position)
 
-    return _change(request, level, name, edit, f"replace rule {request.number} of")
+    return _change(request, cluster, level, name, edit, f"replace rule {request.number} of")
 
 
 def _without_rule(request: RemoveRuleRequest, config: FirewallConfig) -> FirewallConfig:
@@ -269,7 +273,7 @@ def _without_rule(request: RemoveRuleRequest, config: FirewallConfig) -> Firewal
 
 
 @operation("firewall.replace", role=ADMINISTRATOR, changes=True)
-def replace_firewall_entry(request: ReplaceRequest) -> Change:
+def replace_firewall_entry(request: ReplaceRequest, cluster: ClusterSnapshot) -> Change:
     """Change an entry unless it has changed meanwhile, and confirm that change at once.
 
     This is for programs, which cannot log in again to verify their access.
@@ -281,31 +285,44 @@ def replace_firewall_entry(request: ReplaceRequest) -> Change:
 
     # Until a change is confirmed, the section would refuse that of a parallel caller.
     with file_lock(paths.RUNTIME / "firewall.lock"):
-        change = _change(request, level, name, edit)
+        change = _change(request, cluster, level, name, edit)
         if change.confirm_within and not request.dry_run and not confirm_section(SECTION):
             raise SlipwayError("the change was reverted before it could be confirmed")
     return change.model_copy(update={"confirm_within": 0})
 
 
-def _update(request: ChangeRequest, level: plan.Level, name: str) -> Change:
+def _update(
+    request: ChangeRequest, cluster: ClusterSnapshot, level: plan.Level, name: str
+) -> Change:
     values = request.model_dump(exclude={"dry_run", "name"}, exclude_none=True)
     verb = {True: "enable", False: "disable", None: "change"}[values.get("enabled")]
-    return _change(request, level, name, lambda old: plan.update(old, level, name, values), verb)
+    return _change(
+        request, cluster, level, name, lambda old: plan.update(old, level, name, values), verb
+    )
 
 
 def _change(
     request: ChangeRequest,
+    cluster: ClusterSnapshot,
     level: plan.Level,
     name: str,
     edit: Callable[[FirewallConfig], FirewallConfig],
     verb: str = "change",
 ) -> Change:
     summary = f"{verb} the firewall settings of {plan.describe_entry(level, name)}"
-    before = read_section(SECTION)
-    change = change_section(SECTION, edit, dry_run=request.dry_run, summary=summary)
-    config = edit(before) if request.dry_run else read_section(SECTION)
+    seen: list[FirewallConfig] = []
+
+    def note_and_edit(old: FirewallConfig) -> FirewallConfig:
+        seen.append(old)
+        return edit(old)
+
+    change = change_section(
+        SECTION, note_and_edit, dry_run=request.dry_run, summary=summary, cluster=cluster
+    )
+    before = seen[-1]
+    config = edit(before) if request.dry_run else read_section(SECTION, cluster)
     _report_dropping(before, config, dry_run=request.dry_run)
-    if level == "pool" and name in config.pool and name not in read_section(ACCESS).pools:
+    if level == "pool" and name in config.pool and name not in read_section(ACCESS, cluster).pools:
         warn(f"there is no pool {name} yet, so its settings have no effect")
     if not request.dry_run and level in ("node", "guest") and name in getattr(config, level):
         # Settings may precede their node or guest, so a misspelled name is not an error.

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from pathlib import Path
 
 from agent.configuration import Section, read_local_section
 from agent.configuration.node import apply_section
@@ -49,3 +50,10 @@ def reconcile_firewall() -> None:
     elif enforcement.SETTINGS.exists():
         for problem in enforcement.sync_tables():
             warn(problem)
+
+
+def update_firewall(changed: Collection[Path]) -> None:
+    """Like `reconcile_firewall`, but do nothing if an applied change has written these files."""
+    is_own = all(path.parent == enforcement.FOLDER for path in changed)
+    if not (is_own and enforcement.is_in_force(read_local_section(SECTION))):
+        reconcile_firewall()

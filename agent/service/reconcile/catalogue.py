@@ -40,7 +40,7 @@ from agent.lifecycle.upgrade import rollback
 from agent.network.baseline import enforcement as baseline
 from agent.network.baseline.site import LIBVIRT_NETWORKS, SYSCTL_FOLDER
 from agent.network.firewall import enforcement
-from agent.network.firewall.section import reconcile_firewall
+from agent.network.firewall.section import reconcile_firewall, update_firewall
 from agent.network.guest_networks.section import reconcile_ports
 from agent.node import config, drbd, second_factor
 from agent.node.hypervisor import RUNNING_VMS
@@ -210,6 +210,7 @@ RECONCILERS = (
         unit="slipway-firewall-sync.service",
         period=60,
         timeout=300,
+        update=update_firewall,
     ),
     Reconciler(
         "firewall-nics",
