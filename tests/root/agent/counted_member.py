@@ -80,7 +80,17 @@ class CountedMember:
     def run(self, line: str) -> Cost:
         """Run a command of `slipway`, which must succeed."""
         self.programs, self.connections = [], 0
-        assert main(shlex.split(line)) == 0, line
+        execute = process.execute
+
+        def count_program(call):
+            if not isinstance(call.argv, LibraryCall):
+                self.programs.append(call.argv)
+            return execute(call)
+
+        # The executor is restored after each test, so a fixture of the module cannot replace it.
+        with pytest.MonkeyPatch.context() as patched:
+            patched.setattr(process, "execute", count_program)
+            assert main(shlex.split(line)) == 0, line
         reads, writes = (sum(map(test, self.programs)) for test in (_is_read, _is_write))
         return Cost(len(self.programs), reads, writes, self.connections)
 
@@ -103,12 +113,7 @@ def _is_write(argv: tuple[str, ...]) -> bool:
 @contextmanager
 def counted_member(folder: Path) -> Iterator[CountedMember]:
     """folder: an empty one. The member has the storage `local` and the bridge vmbr0."""
-    member, execute, connect = CountedMember(), process.execute, libvirt.open
-
-    def count_program(call):
-        if not isinstance(call.argv, LibraryCall):
-            member.programs.append(call.argv)
-        return execute(call)
+    member, connect = CountedMember(), libvirt.open
 
     def count_connection(uri):
         member.connections += 1
@@ -130,7 +135,6 @@ def counted_member(folder: Path) -> Iterator[CountedMember]:
             path = "<target><path>/var/lib/libvirt/images</path></target>"
             pool = f"<pool type='dir'><name>local</name>{path}</pool>"
             connection.storagePoolDefineXML(pool).create()
-        patched.setattr(process, "execute", count_program)
         patched.setattr(libvirt, "open", count_connection)
         yield member
 

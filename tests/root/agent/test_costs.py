@@ -1,15 +1,27 @@
 """Limits the programs, the CIB's reads and writes, and libvirt's connections of common commands."""
 
+from pathlib import Path
+
 import pytest
 
+from agent.core.process import run
+from agent.guest_model.lxc.model import container_dir
+from agent.node import config
+from agent.ownership import start_guard
 from tests.root.agent.counted_member import Cost, counted_member
+from tests.root.agent.guests.container import real_node
 
 CREATE = "vm create {} --disk 1G --memory 128M --no-kvm --node node1"
 
 
 @pytest.fixture(scope="module")
-def member(tmp_path_factory):
-    with counted_member(tmp_path_factory.mktemp("member")) as made:
+def layers(tmp_path_factory):
+    return tmp_path_factory.mktemp("member")
+
+
+@pytest.fixture(scope="module")
+def member(layers):
+    with counted_member(layers) as made:
         # The first write in a membership also raises the CIB's epoch.
         made.run(CREATE.format("first"))
         yield made
@@ -21,3 +33,45 @@ def test_a_vms_life(member):
     member.check("vm set own --memory 192M", Cost(60, reads=30, writes=1, connections=4))
     member.check("vm snapshot own first", Cost(60, reads=30, writes=2, connections=4))
     member.check("vm delete own", Cost(60, reads=30, writes=2, connections=4))
+
+
+@pytest.fixture
+def box(member, layers, tmp_path, monkeypatch):
+    """The name for a container, which the member can now have."""
+    real_node.omit_host_features(monkeypatch)
+    with real_node.room_for_containers(tmp_path, layers):
+        yield real_node.make_name("box")
+    config.PATH.unlink()
+
+
+def test_a_containers_life(member, box):
+    member.check(
+        f"container create {box} --template tiny --disk 64M --node node1",
+        Cost(14, reads=2, writes=1),
+    )
+    member.check("container list", Cost(1))
+    member.check(f"container set {box} --tags web", Cost(9, reads=1, writes=1))
+    member.check(f"container snapshot {box} first", Cost(11, reads=1, writes=1))
+    member.check(f"container clone {box} {box}-copy", Cost(21, reads=2, writes=1))
+    member.check(f"container delete {box}-copy", Cost(17, reads=1, writes=1))
+
+    # From here on, LXC's hook refuses each start for which it asks `slipway`.
+    Path("/usr/bin/slipway").write_text("#!/bin/sh\nexit 1\n")
+    source = container_dir(box) / "config"
+    source.write_text(f"{source.read_text()}lxc.hook.pre-start = /usr/lib/slipway/lxc-start-hook\n")
+    member.check(f"container start {box}", Cost(4, reads=1))
+    member.check(f"container stop {box} --force", Cost(3, reads=1))
+    # A killed command leaves its file, but not its lock.
+    (start_guard.AUTHORIZED_DIR / box).write_text(f"{source}\n")
+    assert run(["lxc-start", "--name", box], check=False).status == 1
+
+
+def test_the_firewalls_rules(member):
+    member.run("firewall guest first --enabled")
+    member.run("firewall enable")
+    member.run("firewall confirm")
+    member.check(
+        "firewall rule add --guest first accept --protocol tcp --ports 80",
+        Cost(9, reads=1, writes=1),
+    )
+    member.check("firewall rule remove --guest first 1", Cost(9, reads=1, writes=1))

@@ -9,7 +9,7 @@ from xml.etree.ElementTree import Element
 
 import pytest
 
-from agent.cluster.pacemaker.guard import add_property
+from agent.cluster.pacemaker.guard import Membership, add_property
 from agent.cluster.paths import SHARED_SECRET
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
@@ -25,6 +25,7 @@ from agent.ownership.keys import (
 )
 from agent.ownership.plan import WriteClaim
 from agent.ownership.sealing import DefinitionCipher
+from tests.unit.agent.cluster.memory_snapshot import MemorySnapshot
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import VMS
 from tests.unit.agent.own_node import own_folders
@@ -142,13 +143,12 @@ def test_a_copy_that_has_changed_since_the_claim_was_read_stays(shared):
 
 def test_the_start_hook_refreshes_an_outdated_copy_but_refuses_that_start(shared, monkeypatch):
     """LXC has already read the outdated copy."""
-    monkeypatch.setattr(start_guard, "has_quorum", lambda _seconds: True)
+    monkeypatch.setattr(start_guard, "read_membership", lambda: Membership(5, quorate=True))
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: True)
-    monkeypatch.setattr(query, "list_ha_guests", lambda: {KEY})
     publish(shared, {KEY: TEXT})
     copy = definition_copy_path(KEY)
     copy.write_text("older")
     with pytest.raises(SlipwayError, match="is stale"):
-        start_guard.authorize_start("container", "mail", copy, shared)
+        start_guard.authorize_start("container", "mail", copy, MemorySnapshot(shared, [KEY]))
     assert copy.read_text() == TEXT and copy.stat().st_mode & 0o777 == 0o600
-    start_guard.authorize_start("container", "mail", copy, shared)
+    start_guard.authorize_start("container", "mail", copy, MemorySnapshot(shared, [KEY]))

@@ -47,6 +47,7 @@ from agent.ownership.keys import (
     parse_claims,
 )
 from agent.ownership.replication_records import parse_replication_jobs
+from tests.unit.agent.cluster.memory_snapshot import MemorySnapshot
 from tests.unit.agent.guests.volumes import Pool, syncoid
 from tests.unit.agent.ownership.world import Node, World
 
@@ -311,7 +312,8 @@ class Years(World):
         """Start a guest, unless libvirt's hook refuses."""
         with self.on(name) as node:
             try:
-                start_guard.authorize_start("vm", guest.removeprefix("vm-"), shared=self.cib)
+                cluster = MemorySnapshot(self.cib, self.managed)
+                start_guard.authorize_start("vm", guest.removeprefix("vm-"), None, cluster)
             except SlipwayError:
                 return False
             if disk(guest) in node.pool:

@@ -8,11 +8,15 @@ from typing import Any
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
+from agent.core.command_plan import run_plan
+from agent.core.errors import SlipwayError
 from agent.guests import query
 from agent.guests.driver import load_driver
 from agent.guests.model import Guest
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool, VmStatus
+from agent.ownership import start_guard
 from agent.storage.usage import read_pool_sizes
 
 libvirt = pytest.importorskip("libvirt")
@@ -68,10 +72,14 @@ def test_a_container() -> None:
     assert (unlimited.cores, unlimited.memory_bytes, unlimited.start_at_boot) == (0, 0, False)
 
 
-def test_a_container_that_must_not_start_here_says_why_before_lxc_is_asked() -> None:
-    ask, start = map(str, load_driver("container").plan_start("web"))
-    assert ask == "slipway guest may-start container web --from /var/lib/lxc/web/config"
-    assert start.startswith("lxc-start --name web ")
+def test_a_container_that_must_not_start_here_says_why_before_lxc_is_asked(monkeypatch) -> None:
+    def refuse(*_):
+        raise SlipwayError("web belongs to node2")
+
+    monkeypatch.setattr(start_guard, "authorize_start", refuse)
+    steps = load_driver("container").plan_start("web", ClusterSnapshot())
+    with pytest.raises(SlipwayError, match="belongs to node2"):
+        run_plan(steps, lambda argv, **_: pytest.fail(f"{argv} has run"))
 
 
 def test_a_state_that_libvirt_does_not_name() -> None:

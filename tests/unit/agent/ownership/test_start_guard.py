@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from agent.cluster.pacemaker.guard import Membership
+from agent.core import hints
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.ownership import start_guard
-from agent.ownership.keys import OwnershipClaim, parse_claims
+from agent.ownership.keys import OwnershipClaim, hash_definition, parse_claims
 from agent.ownership.query import exclude_ha_container_configs
 from agent.ownership.start_guard import (
     StartRequest,
@@ -17,6 +20,7 @@ from agent.ownership.start_guard import (
     check_takeover,
     must_claim_before_start,
 )
+from tests.unit.agent.cluster.memory_snapshot import MemorySnapshot
 from tests.unit.agent.cluster.shared import Memory
 
 ONE, TWO = "1" * 64, "2" * 64
@@ -90,11 +94,45 @@ class Down(Memory):
 def refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """This member has quorum. Gives where it notes what could not start."""
     monkeypatch.setattr(start_guard.local_daemons, "is_cluster_configured", lambda: True)
-    monkeypatch.setattr(start_guard, "has_quorum", lambda _seconds: True)
+    monkeypatch.setattr(start_guard, "read_membership", lambda: Membership(5, quorate=True))
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: True)
     monkeypatch.setattr(start_guard, "local_node_name", lambda: "node1")
     monkeypatch.setattr(start_guard, "REFUSED_START_DIR", tmp_path)
     return tmp_path
+
+
+def start_vm(shared, **cib):
+    start_guard.authorize_start("vm", "web", None, MemorySnapshot(shared, **cib))
+
+
+@pytest.mark.parametrize(
+    ("ring", "root", "is_trusted"),
+    [(5, {"dc-uuid": "1"}, True), (4, {"dc-uuid": "1"}, False), (5, {}, False)],
+    ids=["current", "from an earlier membership", "loaded by a restarted Pacemaker"],
+)
+def test_only_a_cib_of_this_membership_proves_the_join(
+    refused, monkeypatch, ring, root, is_trusted
+):
+    monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: False)
+    monkeypatch.setattr(start_guard, "JOIN_SECONDS", 0)
+    with nullcontext() if is_trusted else pytest.raises(SlipwayError, match="still joining"):
+        start_vm(Memory(), ring=ring, root=root)
+
+
+def test_nothing_starts_without_quorum(refused, monkeypatch):
+    monkeypatch.setattr(start_guard, "read_membership", lambda: Membership(5, quorate=False))
+    with pytest.raises(SlipwayError, match="no cluster with quorum"):
+        start_vm(Memory(), managed=["vm-web"], ring=5, root={"dc-uuid": "1"})
+
+
+def test_only_an_edited_container_wakes_the_reconciler(refused, monkeypatch):
+    shared, source = Memory(), refused / "config"
+    monkeypatch.setattr(hints, "FOLDER", refused)
+    shared.kept["guest-container-db"] = f"node1:1:{hash_definition('published')}::"
+    for text in ("published", "edited"):
+        source.write_text(text)
+        start_guard.authorize_start("container", "db", source, MemorySnapshot(shared))
+        assert hints.get_hint_path("guests").exists() == (text == "edited")
 
 
 def test_a_node_that_has_just_returned_does_not_trust_its_saved_cib(refused, monkeypatch):
@@ -108,18 +146,16 @@ def test_a_node_that_has_just_returned_does_not_trust_its_saved_cib(refused, mon
 
     owners = []
     monkeypatch.setattr(start_guard, "has_controller_joined", has_joined)
-    monkeypatch.setattr(start_guard.query, "list_ha_guests", frozenset)
     monkeypatch.setattr(start_guard, "refresh_copy", lambda *_: None)
     monkeypatch.setattr(start_guard, "_take_over", lambda _, claim, *__: owners.append(claim.node))
-    start_guard.authorize_start("vm", "web", shared=shared)
+    start_vm(shared)
     assert owners == ["node2"]
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: False)
     monkeypatch.setattr(start_guard, "JOIN_SECONDS", 0)
     with pytest.raises(SlipwayError, match="still joining"):
-        start_guard.authorize_start("vm", "web", shared=shared)
+        start_vm(shared)
     # The controller delays another node's join until its own starts have ended.
-    monkeypatch.setattr(start_guard.query, "list_ha_guests", lambda: {"vm-web"})
-    start_guard.authorize_start("vm", "web", shared=shared)
+    start_vm(shared, managed=["vm-web"])
     assert owners == ["node2", "node2"]
 
 
@@ -127,18 +163,17 @@ def test_a_guest_that_starts_with_the_node_waits_for_pacemaker(refused, monkeypa
     """Which in turn waits until such guests were tried."""
     answers = [False]
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: answers.pop())
-    monkeypatch.setattr(start_guard.query, "list_ha_guests", Down().texts)
     with pytest.raises(SlipwayError, match="a start at boot is retried automatically"):
-        start_guard.authorize_start("vm", "web", shared=Down())
+        start_vm(Down())
     assert [path.name for path in refused.iterdir()] == ["vm-web"]
 
 
 def test_a_node_in_maintenance_starts_no_guest(refused: Path) -> None:
     shared = Memory()
-    start_guard.authorize_start("vm", "web", shared=shared)
+    start_vm(shared)
     shared.replace("maintenance-node1", "empty:0:return:")
     with pytest.raises(SlipwayError, match="slipway maintenance off node1"):
-        start_guard.authorize_start("vm", "web", shared=shared)
+        start_vm(shared)
     assert not list(refused.iterdir())
 
 

@@ -42,29 +42,36 @@ def real_node(memory, nas, name="node1"):
     """memory: an empty folder; nas: the folder that nodes share."""
     (memory / "folders").mkdir()
     with own_folders(memory / "folders", name), own_network():
-        install_hooks(memory / "folders")
-        config.PATH.parent.mkdir(exist_ok=True)
-        config.PATH.write_text(SETTINGS)
-        Path("/etc/subuid").write_text("root:1000000000:65537\n")
-        shutil.copy("/etc/subuid", "/etc/subgid")
-        add_nas(nas)
-        add_template(memory / "root")
-        for bridge in ("vmbr0", "vmbr1"):
-            run(["ip", "link", "add", bridge, "up", "type", "bridge"])
-        mount("sysfs", memory / "root", "sysfs")
-        mount(str(memory / "root/class"), "/sys/class", flags=MS_BIND)
-        mount(str(memory / "root/devices"), "/sys/devices", flags=MS_BIND)
-        disks = memory / "disks"
-        disks.mkdir()
-        with btrfs(disks, 1 << 30):
-            DISKS.mkdir()
-            mount(str(disks), DISKS, flags=MS_BIND)
-            try:
-                yield
-            finally:
-                for each in run(["lxc-ls", "--active", "-1"]).stdout.split():
-                    run(["lxc-stop", "--kill", "--name", each], check=False)
-                run(["umount", "--lazy", DISKS])
+        with room_for_containers(memory, memory / "folders"):
+            add_nas(nas)
+            yield
+
+
+@contextmanager
+def room_for_containers(memory, layers):
+    """Give a node hooks, bridges, the template `tiny`, and btrfs. layers: that of `own_folders`."""
+    install_hooks(layers)
+    config.PATH.parent.mkdir(exist_ok=True)
+    config.PATH.write_text(SETTINGS)
+    Path("/etc/subuid").write_text("root:1000000000:65537\n")
+    shutil.copy("/etc/subuid", "/etc/subgid")
+    add_template(memory / "root")
+    for bridge in ("vmbr0", "vmbr1"):
+        run(["ip", "link", "add", bridge, "up", "type", "bridge"])
+    mount("sysfs", memory / "root", "sysfs")
+    mount(str(memory / "root/class"), "/sys/class", flags=MS_BIND)
+    mount(str(memory / "root/devices"), "/sys/devices", flags=MS_BIND)
+    disks = memory / "disks"
+    disks.mkdir()
+    with btrfs(disks, 1 << 30):
+        DISKS.mkdir()
+        mount(str(disks), DISKS, flags=MS_BIND)
+        try:
+            yield
+        finally:
+            for each in run(["lxc-ls", "--active", "-1"]).stdout.split():
+                run(["lxc-stop", "--kill", "--name", each], check=False)
+            run(["umount", "--lazy", DISKS])
 
 
 def add_nas(folder):

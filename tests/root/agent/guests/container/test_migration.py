@@ -16,6 +16,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.cluster import local_daemons
+from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.caller import Caller, Role, acting_as
@@ -26,10 +27,10 @@ from agent.core.wait import wait_until
 from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import container_dir
 from agent.guests import power, shutdown
-from agent.guests.container import definition, driver, operations
+from agent.guests.container import definition, driver
 from agent.guests.container.migration import departure
 from agent.guests.vm import definition as vm_definition
-from agent.ownership import names, owner
+from agent.ownership import names, owner, start_guard
 from agent.ownership.claims import write_claim
 from agent.ownership.keys import OwnershipClaim, parse_claims
 from agent.runtime.dispatch import router, ssh_sessions
@@ -42,6 +43,7 @@ from tests.root.agent.guests.container.real_node import (
     omit_host_features,
     real_node,
 )
+from tests.root.agent.ha.replication.samples import READ_CONFIGURATION, build_configuration
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import mount
 
@@ -119,18 +121,20 @@ def cluster(tmp_path_factory, monkeypatch):
         members = SimpleNamespace(members={"node1", "node2"}, nodes={"node2": online})
         for name in ("texts", "commit"):
             monkeypatch.setattr(Cib, name, staticmethod(getattr(made.cib, name)))
+        monkeypatch.setattr(READ_CONFIGURATION, lambda _known: build_configuration(made.cib))
+        monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(1, quorate=True))
         monkeypatch.setattr(router, "call", made.call)
         monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: True)
         monkeypatch.setattr(departure, "read_migration_members", lambda *_: members)
         for module, name in (
-            (departure, "sync_definitions"),
-            (vm_definition, "sync_definitions"),
+            (departure, "publish"),
+            (vm_definition, "publish"),
             (names, "check_guest_limit"),
             (names, "_is_ha_managed"),
             (owner, "check_name_unused_elsewhere"),
             (definition, "find_resource"),
             (power, "find_resource"),
-            (driver, "authorize_start"),
+            (start_guard, "authorize_start"),
         ):
             monkeypatch.setattr(module, name, lambda *_: "")
         yield made
@@ -234,7 +238,6 @@ def test_a_slow_container_is_killed_only_on_request(cluster, capsys, monkeypatch
     def read_pid():
         return run(["lxc-info", "--name", WEB, "--pid", "--no-humanize"]).stdout
 
-    monkeypatch.setattr(operations, "require_quorate_cluster", lambda _: None)
     monkeypatch.setattr(driver.config, "STOP_TIMEOUT_SECONDS", 1)
     monkeypatch.setattr(shutdown.hypervisor, "list_active_vms", dict)
     cluster.create()

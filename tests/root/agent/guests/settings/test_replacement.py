@@ -215,12 +215,14 @@ def test_a_killed_replacement_leaves_one_whole_vm(monkeypatch, has_switched):
 
 def read_files():
     """Return the text in each disk of the container, by its name."""
-    files = {str(each.disk): each.path / "text" for each in read_container(WEB).disks}
+    files = {
+        str(each.disk): each.path / "text" for each in read_container(WEB, ClusterSnapshot()).disks
+    }
     return {name: path.read_text() for name, path in files.items() if path.exists()}
 
 
 def write_files(text):
-    for each in read_container(WEB).disks:
+    for each in read_container(WEB, ClusterSnapshot()).disks:
         (each.path / "text").write_text(f"{text} {each.disk}")
         shutil.chown(each.path / "text", *[each.path.stat().st_uid] * 2)
 
@@ -234,7 +236,10 @@ def test_a_container_keeps_the_disks_that_the_backup_lacks(said):
     back_up(WEB)
     call("container.disk.add", name=WEB, path="/new", size="64M")
     write_files("new")
-    identity, replaced = read_identity("container", WEB), read_container(WEB).disks[:2]
+    identity, replaced = (
+        read_identity("container", WEB),
+        read_container(WEB, ClusterSnapshot()).disks[:2],
+    )
     replace()
     expected = {"rootfs": "old rootfs", "/srv": "old /srv"}
     assert read_files() == expected | {"disk2": "new /cache", "disk3": "new /new"}
@@ -249,18 +254,23 @@ def test_a_container_stays_as_it_is_if_the_switch_fails(monkeypatch):
     create("container", WEB)
     back_up(WEB)
     write_files("new")
-    before, fail = read_container(WEB), containers.Command(("false",))
+    before, fail = read_container(WEB, ClusterSnapshot()), containers.Command(("false",))
     monkeypatch.setattr(containers, "plan_announce", lambda _container: fail)
     with pytest.raises(SlipwayError):
         replace()
-    assert read_container(WEB) == before and read_files() == {"rootfs": "new rootfs"}
+    assert read_container(WEB, ClusterSnapshot()) == before and read_files() == {
+        "rootfs": "new rootfs"
+    }
     assert not list(before.disks[0].path.parent.glob(f"*{WEB}_*"))
 
 
 def list_connected(kind, name):
     if kind == "vm":
         return [nic.connected for nic in list_nics(read_vm(name, ClusterSnapshot()).stored)]
-    return [bool(nic.bridge) for nic in parse_nics(read_container(name).config).values()]
+    return [
+        bool(nic.bridge)
+        for nic in parse_nics(read_container(name, ClusterSnapshot()).config).values()
+    ]
 
 
 @pytest.mark.parametrize("kind", ["vm", "container"])

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import dispatch
+from agent.cluster.pacemaker.guard import Membership
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.process import ENVIRONMENT, run
@@ -26,6 +27,7 @@ from agent.ownership import start_guard
 from agent.ownership.replication_records import parse_replica_nodes
 from agent.storage.volumes.model import VolumeInfo
 from tests.root.agent.ha.replication.samples import HERE, MACHINE, THERE, cib
+from tests.unit.agent.cluster.memory_snapshot import MemorySnapshot
 from tests.unit.agent.own_node import PROGRAMS, stand_in
 
 __all__ = ["cib"]
@@ -236,11 +238,10 @@ def test_no_replica_is_complete_after_a_disk_was_added(job):
 def test_only_a_start_from_a_replica_is_marked_for_the_hook(job, monkeypatch, owner):
     job.replace("guest-vm-web__2", f"{owner}:{'1' * 64}")
     monkeypatch.setattr(start_guard.local_daemons, "is_cluster_configured", lambda: True)
-    monkeypatch.setattr(start_guard, "has_quorum", lambda _: True)
+    monkeypatch.setattr(start_guard, "read_membership", lambda: Membership(5, quorate=True))
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: True)
-    monkeypatch.setattr(start_guard.query, "list_ha_guests", lambda: {"vm-web"})
     monkeypatch.setattr(start_guard, "check_takeover", lambda _: None)
-    start_guard.authorize_start("vm", "web")
+    start_guard.authorize_start("vm", "web", None, MemorySnapshot(job, ["vm-web"]))
     assert (start_guard.FROM_REPLICA_DIR / "vm-web").exists() == (owner == "node2")
 
 

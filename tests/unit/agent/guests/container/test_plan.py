@@ -66,9 +66,8 @@ def test_create_runs_nothing_that_is_not_taken_back(storage: GuestStorage) -> No
     makers += [each for each in commands if each.argv[:3] == ("btrfs", "subvolume", "create")]
     assert makers
     assert all(each.undo for each in makers)
-    # LXC sees the container only when it is complete, and the other members then.
-    assert commands[-2].argv[-1] == "/var/lib/lxc/web/config"
-    assert commands[-1].argv[-1] == "slipway-guests.service" and commands[-1].may_fail
+    # LXC sees the container only when it is complete.
+    assert commands[-1].argv[-1] == "/var/lib/lxc/web/config"
 
 
 def test_lvm_commands() -> None:
@@ -78,7 +77,7 @@ def test_lvm_commands() -> None:
         "lvcreate --name container-web --addtag THIS-RUN --yes --wipesignatures y "
         f"{ignore} --thin --virtualsize 1073741824b slipway/data"
     ) in found
-    assert found.index("umount /var/lib/lxc/web/rootfs") == len(found) - 3
+    assert found.index("umount /var/lib/lxc/web/rootfs") == len(found) - 2
     assert lines(plan.plan_rollback(seen(LVM), "old", ContainerVolumes(LVM))) == [
         "lvrename slipway container-web container-web+old",
         f"lvcreate --name container-web --addtag THIS-RUN {ignore} --snapshot "
