@@ -6,14 +6,17 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from uuid import UUID
+from xml.etree.ElementTree import tostring
 
 import pytest
 
+from agent.cluster.pacemaker.guard import add_property
 from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.core.template import TEMPLATES
 from agent.core.wait import wait_until
 from agent.guests.vm.snapshots.power import RESUME_DIR, RESUMED
+from tests.generated_cib import build_cib
 from tests.image_lock import holding_write_lock
 from tests.unit.agent.own_node import own_folders, stand_in
 
@@ -72,6 +75,28 @@ def test_a_copy_that_no_claim_names_is_refreshed_before_the_start(status, first)
     digest = hashlib.sha256((ROOT / "vm-web.xml").read_bytes()).hexdigest()
     stand_in("cibadmin", f'case "$*" in *guest-vm-web*{digest}*) exit {status} ;; esac; exit 1')
     assert ask("start")[1][0].startswith(first)
+
+
+@pytest.mark.parametrize(
+    ("device", "digests", "job", "commands"),
+    [
+        ("", "{}", "web2", []),
+        ("", "{}", "web", ["replicate finish vm-web"]),
+        ("<tpm/>", "{}", "web2", ["guest publish vm-web"]),
+        ("", "0" * 64, "web2", ["guest publish vm-web"]),
+        ("", "{}," + "0" * 64, "web2", ["guest publish vm-web"]),
+    ],
+)
+def test_a_stop_starts_slipway_only_if_it_has_work(device, digests, job, commands):
+    text = f"<domain>\n  <name>web</name>\n{device}</domain>\n"
+    (ROOT / "vm-web.xml").write_text(text)
+    cib = build_cib(1, [])
+    claim = f"node1:1:{digests.format(hashlib.sha256(text.encode()).hexdigest())}::sealed"
+    for name, value in (("guest-vm-web", claim), (f"replica-vm-{job}", "900:node1,node2")):
+        add_property(cib.find("configuration/crm_config"), f"slipway-{name}", value)
+    (ROOT / "cib.xml").write_bytes(tostring(cib))
+    stand_in("cibadmin", f'CIB_file={ROOT}/cib.xml exec /usr/sbin/cibadmin "$@"')
+    assert ask("stop") == (0, ["stop --p2p", *commands])
 
 
 @pytest.mark.parametrize(("uuid", "status"), [(UUID(int=1), 7), (RUNNING_UUID, 0)])

@@ -20,7 +20,7 @@ __all__ = ["cib"]
 def test_a_timer_is_not_forwarded_to_the_guests_new_node(cib, monkeypatch, caller, error):
     jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     cib.replace("guest-vm-web__2", "node2:" + "1" * 64)
-    monkeypatch.setattr(operations, "locate_guest", lambda _name: "elsewhere")
+    monkeypatch.setattr(operations, "locate_guest", lambda *_: "elsewhere")
     options = make_parser("replicate").parse_args(["replicate", "run", "web"])
     with acting_as(Caller(caller, Role.ROOT)), pytest.raises(SlipwayError, match=error):
         replicate.run_job_now(options)
