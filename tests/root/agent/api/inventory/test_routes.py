@@ -179,7 +179,7 @@ def test_the_guests_of_a_dead_node_are_unknown(api, lab, monkeypatch, status):
 
 
 def test_without_pacemaker_the_guests_are_not_reported_as_deleted(api, lab, monkeypatch):
-    def fail():
+    def fail(_cluster):
         raise CommandFailed(["cibadmin"], 102, "not connected")
 
     monkeypatch.setattr(table, "read_snapshot", fail)

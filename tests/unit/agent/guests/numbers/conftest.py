@@ -106,6 +106,8 @@ def cluster(tmp_path, monkeypatch):
         (owner, "list_members", lambda: set(NODES)),
         (owner, "read_active_nodes", lambda *_: {}),
         (ClusterSnapshot, "texts", lambda _self: made.texts()),
+        (ClusterSnapshot, "commit", lambda _self, *arguments: made.commit(*arguments)),
+        (ClusterSnapshot, "view", property(lambda _self: made.view)),
         (holding, "ClusterSnapshot", lambda: made),
         (table, "read_known_definition", read_definition),
         (table, "local_node_name", OWN.get),
