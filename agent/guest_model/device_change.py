@@ -152,8 +152,10 @@ class DeviceChange(Model):
 
 def with_devices(vm: Vm, change: DeviceChange) -> Vm:
     """Apply a change. Raises SlipwayError if its values contradict each other or the VM's."""
+    if not (values := change.model_dump(exclude_none=True)):
+        return vm
     before = read_devices(vm)
-    after = before.model_copy(update=change.model_dump(exclude_none=True))
+    after = before.model_copy(update=values)
     if after == before:
         return vm
     changed = {name for name, value in after if value != getattr(before, name)}

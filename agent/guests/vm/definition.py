@@ -151,8 +151,8 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     """Plan to change the definition of the VM's next start, and to send it to the other members.
 
     Change the running VM before these steps. If they fail, the plan can be undone; once they have
-    succeeded, no earlier step is undone. `edit` is applied again when the step runs, so that a
-    change in Cockpit meanwhile is kept. It must accept a definition that has its change already.
+    succeeded, no earlier step is undone. `edit` is applied again if the definition has changed
+    meanwhile, as in Cockpit. It must accept a definition that has its change already.
     """
     new = edit(vm.stored)
     publish = plan_publish_change("vm", vm.name, vm.cluster, managed=bool(vm.resource))
@@ -165,7 +165,7 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
 
     def store() -> None:
         current = reread_vm(vm)
-        changed = edit(current.stored)
+        changed = new if current.stored == vm.stored else edit(current.stored)
         if not vm.running:
             _check_disks_may_change(current, changed)
         _store(current, changed)
