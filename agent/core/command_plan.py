@@ -17,7 +17,7 @@ from pathlib import Path
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import CommandFailed
 from agent.core.files import OriginalFileState, write_atomically
-from agent.core.library_call import convert_to_words
+from agent.core.library_call import convert_to_words, gather_words
 from agent.core.preconditions import Precondition, PreconditionError
 from agent.core.process import Argument, run
 from agent.core.progress import Meter, metering, warn
@@ -100,15 +100,17 @@ def plan_described_call(function: Callable[[], object], description: str) -> Com
 
 
 def plan_create_with_undo(
-    *argv: Argument, undo: Sequence[Argument], mine: Precondition | None = None
+    *argv: Argument | tuple[str, ...], undo: Sequence[Argument], mine: Precondition | None = None
 ) -> Command:
     """Plan a command that creates something and fails if it exists. `undo` deletes it."""
-    return Command(convert_to_words(argv), convert_to_words(undo), makes=True, mine=mine)
+    return Command(gather_words(argv), convert_to_words(undo), makes=True, mine=mine)
 
 
-def destructive_command(*argv: Argument, preconditions: Sequence[Precondition]) -> Command:
+def destructive_command(
+    *argv: Argument | tuple[str, ...], preconditions: Sequence[Precondition]
+) -> Command:
     """Plan a command that deletes, erases or overwrites what `preconditions` identify."""
-    return Command(convert_to_words(argv), preconditions=tuple(preconditions))
+    return Command(gather_words(argv), preconditions=tuple(preconditions))
 
 
 def delete_tree_argv(path: str | Path) -> tuple[str | Path, ...]:

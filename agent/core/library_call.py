@@ -32,3 +32,10 @@ class LibraryCall(tuple[str, ...]):
 def convert_to_words(argv: Sequence[str | Path]) -> tuple[str, ...]:
     """Return a command line as strings. A library call keeps its function."""
     return argv if isinstance(argv, LibraryCall) else tuple(map(str, argv))
+
+
+def gather_words(arguments: Sequence[str | Path | tuple[str, ...]]) -> tuple[str, ...]:
+    """Return the command line that a function has received: as words, or whole as one argument."""
+    if len(arguments) == 1 and isinstance(arguments[0], tuple):
+        return arguments[0]
+    return tuple(map(str, arguments))

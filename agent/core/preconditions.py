@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from agent.core.errors import SlipwayError
+from agent.core.library_call import gather_words
 from agent.core.process import Argument
 
 
@@ -53,11 +54,13 @@ class Precondition:
         )
 
 
-def require_absent(*argv: Argument, otherwise: str) -> Precondition:
+def require_absent(*argv: Argument | tuple[str, ...], otherwise: str) -> Precondition:
     """Require that an object does not exist: the query must fail."""
-    return Precondition(tuple(map(str, argv)), None, otherwise)
+    return Precondition(gather_words(argv), None, otherwise)
 
 
-def require_output(*argv: Argument, contains: str, otherwise: str = "") -> Precondition:
+def require_output(
+    *argv: Argument | tuple[str, ...], contains: str, otherwise: str = ""
+) -> Precondition:
     """Require that a query's output contains the text `contains`."""
-    return Precondition(tuple(map(str, argv)), contains, otherwise)
+    return Precondition(gather_words(argv), contains, otherwise)

@@ -8,12 +8,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.library_call import LibraryCall
 from agent.core.process import run
 from agent.node.storage import MOUNTS, Directory
 from agent.storage.model import MountedShare, Storage, ThinPool
 
 TABLE = Path("/proc/self/mounts")
 UNIT_DIR = Path("/etc/systemd/system")
+LOCAL_TYPES = frozenset({"btrfs", "ext4", "overlay", "tmpfs", "xfs", "zfs"})
 
 
 def read_mount_sources(table: Path = TABLE) -> dict[Path, str]:
@@ -44,6 +46,25 @@ def find_mount(path: Path) -> tuple[Path, str, str, str]:
         if point
         else (real, "", "", "")
     )
+
+
+def is_on_local_disk(path: Path, table: Path = TABLE) -> bool:
+    """Return whether an absolute path is reached without a server. A link might lead to one."""
+    types = {_plain(x[1]): x[2] for x in map(str.split, table.read_text().splitlines())}
+    kind = ""
+    for each in (*reversed(path.parents), path):
+        kind = types.get(str(each), kind)
+        if kind not in LOCAL_TYPES or each.name == ".." or each.is_symlink():
+            return False
+    return True
+
+
+def choose_call(folder: Path, call: LibraryCall) -> tuple[str, ...]:
+    """Return a call on a folder's files, or its program if the folder may be on a server.
+
+    A program that waits for a dead server can be timed out and cancelled.
+    """
+    return call if is_on_local_disk(folder) else tuple(call)
 
 
 def _plain(word: str) -> str:

@@ -263,7 +263,7 @@ def format_metadata(record: ContainerMetadata) -> str:
 def require_no_disk(volumes: ContainerVolumes, container: str, name: str) -> Precondition:
     """Require that the storage has no disk of this name."""
     return require_absent(
-        *volumes[name].identity_argv, otherwise=f"a disk for container {container} already exists"
+        volumes[name].identity_argv, otherwise=f"a disk for container {container} already exists"
     )
 
 

@@ -63,8 +63,8 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
         with tolerate_full_disk(f"the definition of {vm.name} is not archived"):
             archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
         for volume in filter(is_managed, map(read_storages().find_volume, list_owned_sources(vm))):
-            if seen := volume.inspect():
-                note_volume(vm.name, volume, seen.identity)
+            if identity := volume.find_identity():
+                note_volume(vm.name, volume, identity)
         return step()
 
     nodes = registration.job.nodes if registration.job else ()

@@ -92,7 +92,7 @@ class FileSystemVolume(Volume):
     def require_unchanged(self, seen: VolumeInfo) -> Precondition:
         """Require that the volume has not been replaced since it was inspected."""
         return require_output(
-            *self.identity_argv, contains=seen.identity, otherwise="the disk was replaced"
+            self.identity_argv, contains=seen.identity, otherwise="the disk was replaced"
         )
 
     def plan_limit(self, size: int) -> Commands:

@@ -2,14 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
+from agent.core.errors import CommandFailed
+from agent.core.file_calls import (
+    create_private_file,
+    delete_files,
+    flush_files,
+    query_status,
+    rename_without_replacing,
+)
+from agent.core.library_call import LibraryCall
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
-from agent.storage.mounts import find_mount
+from agent.storage.mounts import choose_call, find_mount, get_mount_name, is_on_local_disk
 from agent.storage.sources import DeviceSource
 from agent.storage.space import Space, measure_folder
 from agent.storage.volumes.images import ImageVolume
@@ -41,6 +51,17 @@ class FileVolume(ImageVolume):
         # ZFS. Many FUSE file systems reject O_DIRECT.
         return self.shared or not find_mount(self.folder)[2].startswith(("btrfs", "zfs", "fuse"))
 
+    def find_identity(self) -> str | None:
+        # A client answers stat from its cache, so only qemu-img notices a dead server in time.
+        if not is_on_local_disk(self.folder):
+            return super().find_identity()
+        try:
+            return self._read_identity(0)
+        except CommandFailed as error:
+            if "No such file or directory" in error.output:
+                return None
+            raise
+
     def identify_new(self) -> str:
         return replace(self, name=self._partial.name)._read_identity(0)
 
@@ -64,42 +85,61 @@ class FileVolume(ImageVolume):
         return self._plan_create(size, "-b", base.source.path, "-F", base.format)
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
-        delete = destructive_command("rm", self.path, preconditions=[self._require_unchanged(seen)])
+        delete = destructive_command(
+            self._choose(delete_files(self.path, missing_ok=False)),
+            preconditions=[self._require_unchanged(seen)],
+        )
         return delete, *self._plan_refresh()
+
+    def plan_delete_if_exists(self) -> Commands:
+        identity = self.find_identity()
+        delete = self.plan_delete(VolumeInfo(0, identity)) if identity else ()
+        return *self.plan_delete_partial(), *delete
 
     def plan_delete_partial(self) -> Commands:
         # No guest uses a file with this name.
-        left = destructive_command("rm", "--force", self._partial, preconditions=())
+        left = destructive_command(self._choose(delete_files(self._partial)), preconditions=())
         return (left,) if self._partial.exists() else ()
 
     def _plan_create(self, size: int, *options: str, fill: Commands = ()) -> Commands:
-        partial, taken = self._partial, f"{self.path} already exists"
+        partial, choose, taken = self._partial, self._choose, f"{self.path} already exists"
+        free = require_absent(choose(query_status(self.path, "%n")), otherwise=taken)
         # This replaces what a power failure has left. qemu-img keeps the mode of an existing file.
         empty = plan_create_with_undo(
-            "install", "--mode=0600", "/dev/null", partial, undo=("rm", "--force", partial)
+            choose(create_private_file(partial)), undo=choose(delete_files(partial))
         )
-        free = require_absent("stat", "--format=%n", self.path, otherwise=taken)
         create = ("qemu-img", "create", "-q", "-f", self.format, *options)
-        rename = ("mv", "--update=none-fail", "--no-target-directory", partial, self.path)
+        rename = choose(rename_without_replacing(partial, self.path))
         return (
             replace(empty, makes=False, preconditions=(free,)),
             command(*create, partial, str(self.round_size(size))),
             *fill,
-            plan_create_with_undo(*rename, undo=("rm", self.path)),
-            Command(("sync", str(self.path), str(self.folder))),
+            plan_create_with_undo(rename, undo=choose(delete_files(self.path, missing_ok=False))),
+            Command(choose(flush_files(self.path, self.folder))),
             *self._plan_refresh(),
         )
+
+    def _plan_refresh(self) -> Iterator[Command]:
+        """A refresh opens every file of the pool, so it is left to those who read libvirt's list.
+
+        Cockpit and migrations do that, but a migration does not refresh a mounted storage.
+        """
+        if get_mount_name(self.folder) and not self.shared:
+            yield from super()._plan_refresh()
 
     @property
     def _partial(self) -> Path:
         """Another node may be creating a file of the same name on a shared storage."""
         return self.folder / f".{self.name}.{local_node_name()}.partial"
 
+    def _choose(self, call: LibraryCall) -> tuple[str, ...]:
+        return choose_call(self.folder, call)
+
     def _stat_argv(self) -> tuple[str, ...]:
-        return "stat", "--format=inode %i, created %W.", str(self.path)
+        return self._choose(query_status(self.path, "inode %i, created %W."))
 
     def _read_identity(self, size: int) -> str:
         return run(self._stat_argv(), timeout=QUERY_SECONDS).stdout.strip()
 
     def _require_unchanged(self, seen: VolumeInfo) -> Precondition:
-        return require_output(*self._stat_argv(), contains=seen.identity)
+        return require_output(self._stat_argv(), contains=seen.identity)

@@ -125,10 +125,14 @@ class Volume(ABC):
     def inspect(self) -> VolumeInfo | None:
         """Read the volume's state; None if it does not exist. Raises SlipwayError."""
 
+    def find_identity(self) -> str | None:
+        """Like `inspect`, but read only the identity, which may cost less."""
+        seen = self.inspect()
+        return seen.identity if seen else None
+
     def identify_new(self) -> str:
         """Read the identity that a volume being created will have; empty if it has none yet."""
-        seen = self.inspect()
-        return seen.identity if seen else ""
+        return self.find_identity() or ""
 
     def is_unique(self, identity: str) -> bool:
         """Return whether no later volume can have this identity, however much time passes."""
@@ -214,7 +218,7 @@ class Volume(ABC):
         )
 
     def _plan_refresh(self) -> Iterator[Command]:
-        """libvirt caches the volumes of a pool, and Cockpit shows that cache."""
+        """libvirt caches the volumes and the free space of a pool."""
         if self.storage:
             yield Command(("virsh", "pool-refresh", "--pool", self.storage), may_fail=True)
 

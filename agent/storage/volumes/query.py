@@ -71,7 +71,8 @@ class NodeStorages:
             name = (safe if number == 1 else f"{safe}-{number}") + (f".{form}" if is_file else "")
             volume = replace(volume, name=name, format=form)
             # Any file can be inspected as a raw one.
-            if not any(map(volume.is_at, taken)) and replace(volume, format=RAW).inspect() is None:
+            probe = replace(volume, format=RAW)
+            if not any(map(volume.is_at, taken)) and probe.find_identity() is None:
                 return volume
         raise SlipwayError(f"{storage} has too many volumes named {safe}", code=ErrorCode.CONFLICT)
 
@@ -190,8 +191,18 @@ def inspect_existing(volume: Volume) -> VolumeInfo:
     """Read the state of a volume. Raises SlipwayError if it does not exist."""
     seen = volume.inspect()
     if seen is None:
-        raise SlipwayError(f"the volume {volume} does not exist", code=ErrorCode.NOT_FOUND)
+        raise _make_missing_error(volume)
     return seen
+
+
+def check_exists(volume: Volume) -> None:
+    """Raise SlipwayError unless the volume exists."""
+    if volume.find_identity() is None:
+        raise _make_missing_error(volume)
+
+
+def _make_missing_error(volume: Volume) -> SlipwayError:
+    return SlipwayError(f"the volume {volume} does not exist", code=ErrorCode.NOT_FOUND)
 
 
 def avoid_container_snapshot_name(name: str) -> str:

@@ -17,8 +17,16 @@ from agent.core.command_plan import (
     run_plan,
 )
 from agent.core.errors import CommandFailed
+from agent.core.file_calls import (
+    delete_files,
+    provide_directory,
+    query_status,
+    rename_without_replacing,
+)
+from agent.core.library_call import LibraryCall
 from agent.core.preconditions import Precondition, require_absent
 from agent.core.process import run
+from agent.storage.mounts import choose_call
 from agent.storage.space import Space, measure_folder
 from agent.storage.volumes.ext4_images import MKFS, MULTIPLE_MOUNT_PROTECTION, Ext4Image
 from agent.storage.volumes.file_systems import PREFIX, Snapshots, parse_snapshots
@@ -83,7 +91,7 @@ class RawFileSystem(Ext4Image):
 
     @property
     def identity_argv(self) -> tuple[str, ...]:
-        return "stat", "--format=inode %i.", self.location
+        return self._choose(query_status(self.location, "inode %i."))
 
     def exists(self) -> bool:
         return Path(self.location).exists()
@@ -106,10 +114,10 @@ class RawFileSystem(Ext4Image):
     def plan_allocate(self, size: int) -> Commands:
         file = self.location
         return (
-            command("mkdir", "--parents", "--mode=0700", Path(file).parent),
+            Command(self._choose(provide_directory(Path(file).parent, 0o700))),
             plan_create_with_undo(
                 *("dd", "if=/dev/null", f"of={file}", "bs=1", f"seek={size}", "conv=excl"),
-                undo=("rm", "--force", file),
+                undo=self._choose(delete_files(file)),
             ),
             command(*MKFS, *(MULTIPLE_MOUNT_PROTECTION if self.shared else ()), file),
             *self.plan_open(),
@@ -129,29 +137,33 @@ class RawFileSystem(Ext4Image):
         return (command("sh", "-c", GROW_SCRIPT, "sh", self.path),)
 
     def plan_rename(self, new: Self, snapshots: Sequence[str]) -> Commands:
-        move, ends = ("mv", "--update=none-fail"), (*(f".{label}" for label in snapshots), "")
+        def move(source: str, target: str) -> tuple[str, ...]:
+            return self._choose(rename_without_replacing(source, target))
+
+        ends = (*(f".{label}" for label in snapshots), "")
         pairs = ((self._locate(end), new._locate(end)) for end in ends)
         return (
-            command("rm", "--force", self._partial),
-            *(plan_create_with_undo(*move, a, b, undo=(*move, b, a)) for a, b in pairs),
+            Command(self._choose(delete_files(self._partial))),
+            *(plan_create_with_undo(move(a, b), undo=move(b, a)) for a, b in pairs),
         )
 
     def plan_snapshot(self, label: str) -> Commands:
         """Copy the file. Its file system is frozen meanwhile, if it is mounted."""
         target = self._locate(f".{label}")
-        free = require_absent("stat", target, otherwise="a snapshot of this name already exists")
+        taken = "a snapshot of this name already exists"
+        free = require_absent(self._choose(query_status(target, "%n")), otherwise=taken)
         copy = self._plan_script(SNAPSHOT_SCRIPT, self.location, target)
         undo = command("sh", "-c", UNDO_SNAPSHOT_SCRIPT, "sh", self.path, self._partial)
         return (replace(copy, preconditions=(free,), undo=undo.argv),)
 
     def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
-        return (command("rm", self._locate(f".{label}")),)
+        return (Command(self._choose(delete_files(self._locate(f".{label}"), missing_ok=False))),)
 
     def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
         """Replace the file with a copy of the snapshot, in one step. All snapshots are kept."""
         copy = self._plan_script(ROLLBACK_SCRIPT, self._locate(f".{label}"), self.location)
         return (
-            replace(copy, undo=("rm", "--force", self._partial)),
+            replace(copy, undo=self._choose(delete_files(self._partial))),
             self._plan_restore_size(seen.size, lambda: Path(self.location).stat().st_size),
         )
 
@@ -159,10 +171,11 @@ class RawFileSystem(Ext4Image):
         self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
     ) -> Commands:
         copies = (self._partial, *(self._locate(f".{label}") for label in snapshots))
-        delete = destructive_command(
-            "rm", "--force", *copies, self.location, preconditions=preconditions
-        )
-        return *self.plan_close(), delete
+        delete = self._choose(delete_files(*copies, self.location))
+        return *self.plan_close(), destructive_command(delete, preconditions=preconditions)
+
+    def _choose(self, call: LibraryCall) -> tuple[str, ...]:
+        return choose_call(self.folder / IMAGES_DIR, call)
 
     def _locate(self, ending: str) -> str:
         return str(self.folder / IMAGES_DIR / f"{self.stored_name}{ending}.raw")

@@ -44,6 +44,7 @@ from agent.storage.volumes.model import MIB, UnsupportedError, Volume
 from agent.storage.volumes.query import (
     DEFAULT_STORAGE,
     NodeStorages,
+    check_exists,
     inspect_existing,
     read_storages,
 )
@@ -119,7 +120,7 @@ def _find_disks(vm: VmState, storages: NodeStorages) -> tuple[Volume, ...]:
             raise UnsupportedError(f"the disk {disk.target} is shareable, so it has no snapshots")
     volumes = tuple(dict.fromkeys(storages.find_volume(disk.source) for disk in written))
     for volume in volumes:
-        inspect_existing(volume)
+        check_exists(volume)
     return volumes
 
 

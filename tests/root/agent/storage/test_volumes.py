@@ -13,7 +13,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import PreconditionError
 from agent.core.process import ProcessResult, run
 from agent.guests.volumes import find_independent_volumes
-from agent.node.hypervisor import Pool
+from agent.node.hypervisor import Pool, list_volumes
 from agent.node.storage import Directory
 from agent.storage import connection
 from agent.storage.model import Iscsi, Nfs, Rbd
@@ -71,7 +71,7 @@ def test_a_file_goes_through_its_whole_life(storages, tmp_path):
     run_plan(volume.plan_allocate(MIB))
     assert volume.path == tmp_path / "my_web_vda.qcow2"
     assert volume.path.stat().st_mode & 0o777 == 0o600
-    assert volume.name in run(["virsh", "vol-list", "disks"]).stdout
+    assert f"disks/{volume.name}" in list_volumes()
     assert storages.find_volume(volume.source) == volume
     write(volume, 1)
     run_plan(volume.plan_snapshot("one"))

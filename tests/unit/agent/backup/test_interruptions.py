@@ -62,8 +62,8 @@ class Node:
         words = call.argv
         try:
             failed = self.do(*words, given=(call.input or b"").decode())
-        except OSError:
-            failed = True
+        except OSError as error:
+            return 1, b"", str(error).encode()
         xml = self.said.get(words[-1], "") if words[1] == "domblklist" else ""
         return int(bool(failed)), xml.encode(), b""
 
