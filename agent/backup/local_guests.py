@@ -13,7 +13,6 @@ from xml.etree import ElementTree
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf, crm_mon
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.query import run_query
 from agent.cluster.paths import COPIES
 from agent.cluster.snapshot import ClusterSnapshot
@@ -37,7 +36,11 @@ from agent.ownership.owner import read_active_nodes
 def list_used_names() -> dict[str, GuestKind]:
     """Return the guests whose names are in use, on this node or on another member."""
     others = set(corosync_conf.list_node_names()) - {local_node_name()}
-    elsewhere = (parse_guest_key(key) for key, claim in _claims().items() if claim.node in others)
+    elsewhere = (
+        parse_guest_key(key)
+        for key, claim in _claims(ClusterSnapshot()).items()
+        if claim.node in others
+    )
     return {name: kind for kind, name in (*_list_local_guests(), *elsewhere)}
 
 
@@ -48,10 +51,11 @@ def list_owned_guests() -> dict[str, GuestKind]:
 
 def list_owned_kinds() -> list[tuple[GuestKind, str]]:
     """Return the kind and name of every guest that this node backs up. Two may share a name."""
-    own, nodes = local_node_name(), {key: claim.node for key, claim in _claims().items()}
+    own, cluster = local_node_name(), ClusterSnapshot()
+    nodes = {key: claim.node for key, claim in _claims(cluster).items()}
     # A claim follows only some seconds after Pacemaker has moved its guest.
     with suppress(SlipwayError):
-        nodes |= read_active_nodes(nodes, ClusterSnapshot()) if nodes else {}
+        nodes |= read_active_nodes(nodes, cluster) if nodes else {}
     owners = {parse_guest_key(key): node for key, node in nodes.items()}
     guests = dict.fromkeys(_list_local_guests(), own) | owners
     return [guest for guest, node in guests.items() if node == own]
@@ -62,12 +66,12 @@ def _list_local_guests() -> Iterator[tuple[GuestKind, str]]:
     yield from (("container", name) for name in containers_query.list_containers())
 
 
-def _claims() -> dict[str, OwnershipClaim]:
+def _claims(cluster: ClusterSnapshot) -> dict[str, OwnershipClaim]:
     """Return the owner of each guest; empty if there is no cluster or it is not running."""
     if not local_daemons.is_cluster_configured():
         return {}
     try:
-        return parse_claims(Cib().texts())
+        return parse_claims(cluster.texts())
     except (CommandFailed, CommandTimeout):
         return {}
 

@@ -112,12 +112,12 @@ def _group_by_node(request: BackupRequest) -> dict[str, list[str]]:
     caller = current_caller()
     # A systemd unit has no caller, and never forwards.
     forward = request.forward and not request.here and bool(caller.name or caller.origin)
-    groups = defaultdict(list)
+    groups, cluster = defaultdict(list), ClusterSnapshot()
     for name in request.guests:
         node = ""
         # A guest that cannot be located fails here, without stopping the others.
         with suppress(SlipwayError):
-            node = locate_guest(name, None, ClusterSnapshot()) if forward else ""
+            node = locate_guest(name, None, cluster) if forward else ""
         groups["" if node == local_node_name() else node].append(name)
     return dict(groups)
 
@@ -167,14 +167,15 @@ def back_up_here(request: BackupRequest, retention: Retention) -> Plan:
     if request.guests and not names and not request.cluster:
         if not settings or not _reaches_target(request.target):
             return Plan()
-    target, is_repository = request.target, access.is_repository(request.target)
+    cluster = ClusterSnapshot()
+    target, is_repository = request.target, access.is_repository(request.target, cluster)
     if is_repository and retention.keep:
         retention = retention.model_copy(update={"repository": target})
-        if access.read_repository(target).append_only:
+        if access.read_repository(target, cluster).append_only:
             warn(f"the repository {target} is append-only, so no backup is deleted")
     if request.dry_run:
         plan, failed = (
-            transfer.plan_backups(names, access.open_repository(target), retention)
+            transfer.plan_backups(names, access.open_repository(target, cluster), retention)
             if is_repository
             else executor.plan_backups(names, resolve_backup_target(target), retention)
         )
@@ -182,7 +183,7 @@ def back_up_here(request: BackupRequest, retention: Retention) -> Plan:
         return return_unless_failed(plan, failed)
     with _recording_failure(target, names):
         if is_repository:
-            restic = access.open_repository(target)
+            restic = access.open_repository(target, cluster)
             failed = transfer.back_up_guests(names, restic, request.notes, retention)
         else:
             place = resolve_backup_target(target)
@@ -231,10 +232,10 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
 
 # The executor finds only the caller's own backups.
 @operation("backup.delete", role=Role.ADMINISTRATOR, changes=True, scope=SHARED)
-def delete_backup(request: DeleteRequest) -> Plan:
+def delete_backup(request: DeleteRequest, cluster: ClusterSnapshot) -> Plan:
     """Delete one backup."""
-    if access.is_repository(request.target):
-        restic = access.open_repository(request.target)
+    if access.is_repository(request.target, cluster):
+        restic = access.open_repository(request.target, cluster)
         found = editing.find_backup(restic, request.guest, request.time, request.kind)
         return editing.delete_backup(restic, found, dry_run=request.dry_run)
     place = resolve_backup_target(request.target)
@@ -244,10 +245,12 @@ def delete_backup(request: DeleteRequest) -> Plan:
 
 
 @operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
-def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
+def list_target_backups(
+    request: TargetRequest, cluster: ClusterSnapshot
+) -> tuple[ListedBackup, ...]:
     """Return the backups in a target, without the remains of failed ones."""
-    if access.is_repository(request.target):
-        restic = access.open_repository(request.target)
+    if access.is_repository(request.target, cluster):
+        restic = access.open_repository(request.target, cluster)
         saved = snapshots.list_counted_snapshots(restic, seconds=COUNTING_SECONDS)
         return tuple(
             ListedBackup(

@@ -21,6 +21,7 @@ from agent.backup.model import (
 from agent.backup.repository import access, query, snapshots
 from agent.backup.section import list_own_jobs
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.process import run
@@ -79,23 +80,23 @@ class BackupStatus(Model):
     damaged: dict[str, str] = {}
 
 
-def _list_target(place: str) -> Sequence[NamedBackup]:
-    if access.is_repository(place):
+def _list_target(place: str, cluster: ClusterSnapshot) -> Sequence[NamedBackup]:
+    if access.is_repository(place, cluster):
         # A backup with a clock in the future must not hide that later ones are missing.
         limit = (datetime.now(UTC) + timedelta(hours=1)).strftime(TIME_FORMAT)
-        saved = snapshots.list_snapshots(access.open_repository(place))
+        saved = snapshots.list_snapshots(access.open_repository(place, cluster))
         return snapshots.select_backups(replace(x, time=x.made) for x in saved if x.made < limit)
     return list_all_backups(resolve_backup_target(place))
 
 
 def read_status_rows(known: Mapping[str, BackupJob]) -> tuple[GuestBackupStatus, ...]:
     """Return the status of this node's guests in the targets of these schedules."""
-    own = executor.list_kinds_to_back_up()
+    own, cluster = executor.list_kinds_to_back_up(), ClusterSnapshot()
     found: dict[str, Sequence[NamedBackup]] = {}
     errors: dict[str, str] = {}
     for place in {each.to for each in known.values()} if own else ():
         try:
-            found[place] = _list_target(place)
+            found[place] = _list_target(place, cluster)
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: find_longest_interval(each.on) for name, each in known.items()}

@@ -72,7 +72,9 @@ class ReplaceRequest(ChangeRequest):
     volume_prefix: Open[NewName | None] = None
 
 
-def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
+def _find_backup(
+    request: ReplaceRequest, cluster: ClusterSnapshot
+) -> tuple[NamedBackup, BackupLabel]:
     """The present disks are deleted, so only the user may choose an older backup, or another's."""
     name, time = request.source or request.guest, request.time
     keys = [
@@ -81,7 +83,7 @@ def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
         if is_on_this_node(kind, request.guest)
     ]
     if keys and not request.source:
-        found = (find_own_backup(request.target, identify(key), time) for key in keys)
+        found = (find_own_backup(request.target, identify(key), time, cluster) for key in keys)
         if own := next(filter(None, found), None):
             name, time = own.guest, own.time
         elif not time:
@@ -91,8 +93,8 @@ def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
                 f"slipway backup list --from {request.target}",
                 code=ErrorCode.NOT_FOUND,
             )
-    if access.is_repository(request.target):
-        restic = access.open_repository(request.target)
+    if access.is_repository(request.target, cluster):
+        restic = access.open_repository(request.target, cluster)
         time = time or editing.find_backup(restic, name, None).time
         saved = editing.find_readable_backup(restic, name, time)
         return saved, saved.label
@@ -108,11 +110,11 @@ def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
     locate=lambda request: locate_guest(request.guest, None, ClusterSnapshot()),
     scope=GuestScope(None, "guest"),
 )
-def replace_guest(request: ReplaceRequest) -> Plan:
+def replace_guest(request: ReplaceRequest, cluster: ClusterSnapshot) -> Plan:
     """Replace a stopped guest with a backup. It keeps its number and the cluster's settings."""
-    backup, label = _find_backup(request)
+    backup, label = _find_backup(request, cluster)
     key = make_guest_key(backup.kind, request.guest)
-    old = next((each for each in list_guest_numbers(Request()) if each.key == key), None)
+    old = next((each for each in list_guest_numbers(Request(), cluster) if each.key == key), None)
     if old is None:
         raise SlipwayError(
             f"there is no {backup.kind} {request.guest} to replace",
@@ -129,29 +131,34 @@ def replace_guest(request: ReplaceRequest) -> Plan:
         nullcontext() if dry_run else hold_backups(request.target, backup.guest),
         open_backup(request.target, backup.guest, backup.time) as source,
     ):
+        cluster.refresh()
         if identify(key) != guest:
             raise SlipwayError(f"{guest.name} has changed meanwhile", code=ErrorCode.CONFLICT)
         new_pool = pool if pool != (pool_of(key) or None) else None
-        defaults = attachment.list_pool_settings(new_pool, ClusterSnapshot())
+        defaults = attachment.list_pool_settings(new_pool, cluster)
         renaming = (
-            rename_guest(guest.kind, old.name, name, ClusterSnapshot(), dry_run=True)
+            rename_guest(guest.kind, old.name, name, cluster, dry_run=True)
             if name != old.name
             else None
         )
-        plan = _replace(source, guest, request)
+        plan = _replace(source, guest, request, cluster)
         if dry_run:
             return plan + (renaming or Plan())
         with uninterruptible():
             provide_tag_networks(key)
-            attachment.attach(identify(key), defaults, ClusterSnapshot())
+            cluster.refresh()
+            attachment.attach(identify(key), defaults, cluster)
             if renaming:
-                rename_guest(guest.kind, old.name, name, ClusterSnapshot(), dry_run=False)
+                cluster.refresh()
+                rename_guest(guest.kind, old.name, name, cluster, dry_run=False)
     return plan
 
 
-def _replace(source: Source, guest: GuestId, request: ReplaceRequest) -> Plan:
+def _replace(
+    source: Source, guest: GuestId, request: ReplaceRequest, cluster: ClusterSnapshot
+) -> Plan:
     backup, name = source.backup, guest.name
-    backup = replace(backup, restored_as=guest.identity or choose_identity(backup, name))
+    backup = replace(backup, restored_as=guest.identity or choose_identity(backup, name, cluster))
     changes = RestoreChanges(
         request.storage,
         volume_prefix=request.volume_prefix,

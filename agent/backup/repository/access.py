@@ -10,6 +10,7 @@ from agent.backup.folders import resolve_backup_target
 from agent.backup.repository.model import Repository
 from agent.backup.repository.restic import SSH_OPTION, Restic
 from agent.backup.repository.section import SECTION
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_section
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import write_atomically
@@ -21,14 +22,14 @@ SYSTEM_CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 CONNECT_SECONDS = 10
 
 
-def is_repository(target: str) -> bool:
+def is_repository(target: str, cluster: ClusterSnapshot | None = None) -> bool:
     """Return whether a backup target is a repository, rather than a directory or a storage."""
-    return not target.startswith("/") and target in read_section(SECTION)
+    return not target.startswith("/") and target in read_section(SECTION, cluster)
 
 
-def read_repository(name: str) -> Repository:
+def read_repository(name: str, cluster: ClusterSnapshot | None = None) -> Repository:
     """Return a repository's settings. Raises SlipwayError."""
-    if settings := read_section(SECTION).get(name):
+    if settings := read_section(SECTION, cluster).get(name):
         return settings
     raise make_unknown_repository_error(name)
 
@@ -42,9 +43,9 @@ def make_unknown_repository_error(name: str) -> SlipwayError:
     )
 
 
-def open_repository(name: str) -> Restic:
+def open_repository(name: str, cluster: ClusterSnapshot | None = None) -> Restic:
     """Return the configured repository. Raises SlipwayError if this node cannot reach it."""
-    return connect(name, read_repository(name))
+    return connect(name, read_repository(name, cluster))
 
 
 def connect(name: str, settings: Repository) -> Restic:

@@ -45,22 +45,21 @@ def restore_guest(
     pool: str | None = None,
 ) -> Plan:
     """Restore a backup as `name`. Raises SlipwayError, also if that name is in use."""
-    backup = source.backup
+    backup, cluster = source.backup, ClusterSnapshot()
     with (
         lock_guest(check_name(name), "restore", skip=dry_run),
-        reserving_number(number, backup.kind, name, ClusterSnapshot(), dry_run=dry_run),
+        reserving_number(number, backup.kind, name, cluster, dry_run=dry_run),
     ):
-        _check_possible(backup, name, changes)
-        backup = replace(backup, restored_as=choose_identity(backup, name))
+        _check_possible(backup, name, changes, cluster)
+        backup = replace(backup, restored_as=choose_identity(backup, name, cluster))
         saved = GuestId(make_guest_key(backup.kind, backup.guest), identify_backup(backup))
         former = None if backup.is_copy(name) else saved
 
         def create(commands: Sequence[Command]) -> Plan:
             if not dry_run:
                 verify_checksums(backup.path)
-            with creating(
-                backup.kind, name, pool, ClusterSnapshot(), dry_run=dry_run, former=former
-            ):
+            cluster.refresh()
+            with creating(backup.kind, name, pool, cluster, dry_run=dry_run, former=former):
                 return _apply(commands, dry_run=dry_run)
 
         def create_container(record: ContainerMetadata, config: ContainerConfig) -> Plan:
@@ -84,11 +83,11 @@ def restore_guest(
         return done
 
 
-def choose_identity(backup: Backup, name: str) -> str:
+def choose_identity(backup: Backup, name: str, cluster: ClusterSnapshot) -> str:
     """Return a restored guest's identity. It returns under its own name; no two share one."""
     saved = GuestId(make_guest_key(backup.kind, name), identify_backup(backup))
     # The kept settings await a guest that a failed replacement has deleted.
-    record = read_kept(saved, ClusterSnapshot()) if saved.identity else None
+    record = read_kept(saved, cluster) if saved.identity else None
     is_awaited = record and saved.key in record.keys
     if name == backup.guest or is_awaited:
         # The name is free, so a claim of that name is the lost guest's own.
@@ -98,9 +97,11 @@ def choose_identity(backup: Backup, name: str) -> str:
     return str(uuid4())
 
 
-def _check_possible(backup: Backup, name: str, changes: RestoreChanges) -> None:
+def _check_possible(
+    backup: Backup, name: str, changes: RestoreChanges, cluster: ClusterSnapshot
+) -> None:
     try:
-        check_name_free(backup.kind, name, ClusterSnapshot())
+        check_name_free(backup.kind, name, cluster)
     except SlipwayError as error:
         if error.code is ErrorCode.CONFLICT:
             error.hint = (

@@ -14,6 +14,7 @@ from agent.backup.permissions import RestoreScope
 from agent.backup.restore import executor
 from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import open_backup
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
 from agent.core.request_fields import OPEN, Open, Option
@@ -61,7 +62,7 @@ def restore_backup(request: RestoreRequest) -> Plan:
     if request.name and request.name != request.guest:
         guests = (identify(make_guest_key(kind, request.guest)) for kind in KINDS)
         guest = next((each for each in guests if each.identity), None)
-        own = guest and find_own_backup(request.target, guest, request.time)
+        own = guest and find_own_backup(request.target, guest, request.time, ClusterSnapshot())
         # An existing guest may have had another name at that time.
         if own and own.guest != request.guest:
             request = request.model_copy(update={"guest": own.guest, "time": own.time})

@@ -17,6 +17,7 @@ from agent.backup.repository import access, editing
 from agent.backup.transfer.mounts import mount_backup
 from agent.backup.transfer.restoring import read_repository_disks
 from agent.backup.vms import Fill, read_folder_disks
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core import schema_version
 from agent.core.progress import report_note
 
@@ -39,12 +40,13 @@ def open_backup(target: str, guest: str, time: str | None) -> Iterator[Source]:
 
     Raises SlipwayError.
     """
-    if not access.is_repository(target):
+    cluster = ClusterSnapshot()
+    if not access.is_repository(target, cluster):
         source = open_folder_backup(resolve_backup_target(target), guest, time)
         _report_choice(source.backup, read_label(source.backup.path).job)
         yield source
         return
-    restic = access.open_repository(target)
+    restic = access.open_repository(target, cluster)
     saved = editing.find_readable_backup(restic, guest, time)
     with mount_backup(restic, saved) as mounted:
         _report_choice(mounted, saved.label.job)

@@ -12,6 +12,7 @@ from agent.backup import executor, local_guests
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import READER
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -44,9 +45,14 @@ dataset = "bulk"
 CLAIMS = {"guest-container-mail__2": "node1:" + "1" * 64, "guest-vm-db__1": "node2:" + "1" * 64}
 
 
+def set_records(monkeypatch, texts):
+    for store in (Cib, ClusterSnapshot):
+        monkeypatch.setattr(store, "texts", lambda _: texts)
+
+
 @pytest.fixture(autouse=True)
 def member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS)
+    set_records(monkeypatch, CLAIMS)
     db = DomainDefinition("db", active=False, autostart=False, xml="<domain/>")
     monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: (db,))
     monkeypatch.setattr(hypervisor, "list_vms", tuple)
@@ -86,13 +92,13 @@ def test_an_outdated_replica_is_not_taken_for_the_disk(monkeypatch):
     with pytest.raises(SlipwayError, match="tank/container-mail, bulk/container-mail"):
         ha_containers.read_owned_container("mail")
     sent = {"disks-container-mail": "node2:bulk/container-mail"}
-    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS | sent)
+    set_records(monkeypatch, CLAIMS | sent)
     assert ha_containers.read_owned_container("mail").record.storage == Zfs(dataset="bulk")
 
 
 def test_pacemaker_knows_a_guests_node_before_its_claim_does(monkeypatch):
     moved = {"vm-db": "node1", "container-mail": "node2"}
-    monkeypatch.setattr(local_guests, "read_active_nodes", lambda _keys: moved)
+    monkeypatch.setattr(local_guests, "read_active_nodes", lambda _keys, _cluster: moved)
     assert local_guests.list_owned_guests() == {"db": "vm"}
 
 
@@ -106,7 +112,7 @@ def test_names_of_other_members_guests_are_taken(monkeypatch: pytest.MonkeyPatch
     made = READER.validate_json((DATA / "cluster/config.json").read_text())
     monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: made)
     more = {f"guest-container-{name}__1": f"{name}:{'1' * 64}" for name in ("node3", "node9")}
-    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS | more)
+    set_records(monkeypatch, CLAIMS | more)
     assert local_guests.list_used_names() == {"db": "vm", "node3": "container"}
 
 
