@@ -154,12 +154,12 @@ def test_the_guests_of_joining_nodes_keep_their_numbers_unless_they_are_taken(cl
         create(cluster, number, name, node)
     assert (cluster.numbers(), cluster.writes) == ({"vm-a": 205}, 0)
     cluster.formed = True
-    cluster.publish(["vm-web"], cluster)
+    cluster.publish(["vm-a"], cluster)
     with pytest.raises(SlipwayError, match="already exists"):
         create(cluster, 205, "d")
     assert cluster.numbers() == {"vm-a": 205}
     with cluster.on("node2"):
-        cluster.publish(["vm-web"], cluster)
+        cluster.publish(["vm-b", "vm-c"], cluster)
     assert cluster.numbers() == {"vm-a": 205, "vm-b": 101, "vm-c": 100}
 
 
