@@ -47,7 +47,7 @@ HISTORY = registry.CONFIGURATION_HISTORY.with_codec(
     lambda text: Revision.model_validate_json(_unpack(text)), _pack
 )
 ORIGINS = registry.CONFIGURATION_ORIGINS.with_codec(
-    lambda text: TypeAdapter(dict[str, str]).validate_json(text), json.dumps
+    TypeAdapter(dict[str, str]).validate_json, json.dumps
 )
 
 

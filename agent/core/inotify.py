@@ -6,6 +6,7 @@ import ctypes
 import os
 import select
 import struct
+import threading
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -35,8 +36,8 @@ class PathWatcher:
         return int(self._descriptor)
 
     def close(self) -> None:
-        """Stop watching."""
-        os.close(self._descriptor)
+        """Stop watching. The kernel takes some milliseconds for that, which a thread spends."""
+        threading.Thread(target=os.close, args=(self._descriptor,), daemon=True).start()
 
     def wait(self, seconds: float) -> set[Path]:
         """Wait at most this long for a change since the last call, and return `read_changes`."""

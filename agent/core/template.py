@@ -28,6 +28,13 @@ def render(name: str, /, **values: object) -> str:
         ) from error
 
 
+def compile_templates(*folders: str) -> None:
+    """Compile the templates below these folders, which otherwise their first use does."""
+    for folder in folders:
+        for path in (TEMPLATES / folder).rglob("*.j2"):
+            _environment().get_template(str(path.relative_to(TEMPLATES)))
+
+
 @cache
 def _environment() -> jinja2.Environment:
     """Return the shared environment, which caches compiled templates."""

@@ -18,6 +18,9 @@ NAMESPACES = ("cgroup", "ipc", "net", "pid", "time", "user", "uts")
 RESTRICTIONS = ("NoNewPrivs", "Seccomp_filters")
 # The numbers of the system calls on x86-64, and their argument for a single process.
 IOPRIO_SET, IOPRIO_GET, IOPRIO_WHO_PROCESS = 251, 252, 1
+# Both are prepared in the service, and not in each worker.
+_SYSCALL = ctypes.CDLL(None).syscall
+_LIMITS = re.compile(r"(\d+|unlimited) +(\d+|unlimited) ")
 
 
 def become(pid: int, uid: int) -> bool:
@@ -67,14 +70,16 @@ def _is_ordinary(client: Path, status: dict[str, list[str]], uid: int) -> bool:
         and len(set(status["Gid"])) == 1
         and not gains_capabilities
         and all(status.get(name) == own.get(name) for name in RESTRICTIONS)
-        and all(_read_link(client / "ns" / x) == _read_link(OWN / "ns" / x) for x in NAMESPACES)
+        and all(_read_link(f"{client}/ns/{x}") == _read_link(f"{OWN}/ns/{x}") for x in NAMESPACES)
         and _read_label(client) == _read_label(OWN)
         and os.path.samefile(client / "root", "/")
     )
 
 
-def _read_link(path: Path) -> str:
-    return os.readlink(path) if path.is_symlink() else ""
+def _read_link(path: str) -> str:
+    with suppress(FileNotFoundError):
+        return os.readlink(path)
+    return ""
 
 
 def _read_label(process: Path) -> bytes:
@@ -94,7 +99,7 @@ def _join_cgroup(client: Path) -> None:
 
 def _copy_limits(client: Path, pid: int) -> None:
     # The file lists the limits in the order of their numbers.
-    rows = re.findall(r"(\d+|unlimited) +(\d+|unlimited) ", (client / "limits").read_text())
+    rows = _LIMITS.findall((client / "limits").read_text())
     for number, row in enumerate(rows):
         soft, hard = (int(x) if x.isdigit() else resource.RLIM_INFINITY for x in row)
         # In a container, even root may be unable to raise a limit.
@@ -103,8 +108,7 @@ def _copy_limits(client: Path, pid: int) -> None:
     os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, pid))
     os.sched_setscheduler(0, os.sched_getscheduler(pid), os.sched_getparam(pid))
     os.sched_setaffinity(0, os.sched_getaffinity(pid))
-    call = ctypes.CDLL(None).syscall
-    call(IOPRIO_SET, IOPRIO_WHO_PROCESS, 0, call(IOPRIO_GET, IOPRIO_WHO_PROCESS, pid))
+    _SYSCALL(IOPRIO_SET, IOPRIO_WHO_PROCESS, 0, _SYSCALL(IOPRIO_GET, IOPRIO_WHO_PROCESS, pid))
     # The programs that the command starts inherit these.
     for name in ("oom_score_adj", "loginuid"):
         with suppress(OSError):

@@ -85,6 +85,9 @@ def run_pending_task(task_id: str) -> None:
             _run_and_record(task, operation, operation.parse_request(call.request), call.caller)
         except (SlipwayError, OSError, KeyboardInterrupt):
             return
+        finally:
+            # This reads every record, so it comes when the caller no longer waits.
+            delete_expired_tasks()
 
 
 def run_task_here(
@@ -94,6 +97,7 @@ def run_task_here(
     task: Task | None = None,
 ) -> ResultT:
     """Run a task in this process. Raises what the operation raises."""
+    delete_expired_tasks()
     task = task or make_task(operation, request, caller)
     files = TaskFiles(task.id)
     with catch_cancellation(), files.running():
@@ -117,8 +121,7 @@ def end_task(task: Task, **outcome: object) -> None:
 
 
 def make_task(operation: Operation[Any, Any], request: Request, caller: Caller) -> Task:
-    """Return the record of a new task, and delete the expired ones."""
-    delete_expired_tasks()
+    """Return the record of a new task."""
     node = local_node_name()
     return Task(
         id=generate_task_id(node),

@@ -5,12 +5,12 @@ does the client send its command line and its open files. Up to that moment, it 
 itself instead, and a frozen service holds none of its pipes.
 
 /usr/bin/slipway imports this module alone, before `site`. Each import costs every command time, so
-it uses the C modules behind `signal` and `socket`.
+it uses the C modules behind `os`, `signal` and `socket`.
 """
 
 import fcntl
 import marshal
-import os
+import posix
 import sys
 
 import _signal  # type: ignore[import-not-found]
@@ -26,7 +26,7 @@ FORWARDED = ("HUP", "INT", "QUIT", "TERM", "USR1", "USR2", "ALRM", "TSTP", "WINC
 
 def read_version() -> tuple[int, int]:
     """Identify the installed agent. An upgrade replaces all of its files."""
-    status = os.stat(__file__)
+    status = posix.stat(__file__)
     return status.st_ino, status.st_mtime_ns
 
 
@@ -51,8 +51,8 @@ def run_in_service(path: str = SOCKET) -> None:
         _signal.pthread_sigmask(_signal.SIG_SETMASK, mask)
         return
     except KeyboardInterrupt:
-        os._exit(128 + _signal.SIGINT)
-    os._exit(_follow(connection, worker, handled))
+        posix._exit(128 + _signal.SIGINT)
+    posix._exit(_follow(connection, worker, handled))
 
 
 def _can_delegate() -> bool:
@@ -62,25 +62,25 @@ def _can_delegate() -> bool:
     if any(word.endswith("/dev/tty") for word in sys.argv):
         return False
     try:
-        return os.tcgetpgrp(0) == os.getpgrp()
+        return posix.tcgetpgrp(0) == posix.getpgrp()
     except OSError:
         return True
 
 
 def _send_command(connection: _socket.socket) -> None:
     numbers = []
-    for number in map(int, os.listdir("/proc/self/fd")):
+    for number in map(int, posix.listdir("/proc/self/fd")):
         try:
-            numbers += [number] if os.get_inheritable(number) else []
+            numbers += [number] if posix.get_inheritable(number) else []
         except OSError:
             continue
     if len(numbers) > MAX_FILES:
         raise ValueError
-    mask = os.umask(0)
-    os.umask(mask)
+    mask = posix.umask(0)
+    posix.umask(mask)
     command = {
         "arguments": sys.argv,
-        "environment": dict(os.environb),
+        "environment": posix.environ,
         "files": numbers,
         "umask": mask,
         "encoding": (sys.stdout.encoding, sys.stdout.errors),
@@ -91,9 +91,9 @@ def _send_command(connection: _socket.socket) -> None:
 
 def _follow(connection: _socket.socket, worker: int, handled: set[int]) -> int:
     """Forward signals until the worker has ended, and return its exit status."""
-    fcntl.fcntl(connection, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(connection, fcntl.F_SETOWN, posix.getpid())
     connection.setblocking(False)
-    fcntl.fcntl(connection, fcntl.F_SETFL, os.O_ASYNC | os.O_NONBLOCK)
+    fcntl.fcntl(connection, fcntl.F_SETFL, posix.O_ASYNC | posix.O_NONBLOCK)
     last = _signal.SIGKILL
     while True:
         try:
@@ -101,7 +101,7 @@ def _follow(connection: _socket.socket, worker: int, handled: set[int]) -> int:
         except BlockingIOError:
             found = _signal.sigwaitinfo(handled)
             if found.si_signo != _signal.SIGIO:
-                is_for_job = found.si_code > 0 or found.si_pid == os.getpgrp()
+                is_for_job = found.si_code > 0 or found.si_pid == posix.getpgrp()
                 _forward(found.si_signo, worker, is_for_job=is_for_job)
                 is_fatal = found.si_signo not in (_signal.SIGTSTP, _signal.SIGWINCH)
                 last = found.si_signo if is_fatal else last
@@ -118,11 +118,11 @@ def _forward(number: int, worker: int, *, is_for_job: bool) -> None:
     """A terminal, or a group's leader such as `timeout`, also signals the command's programs."""
     try:
         if number == _signal.SIGTSTP:
-            os.killpg(worker, _signal.SIGSTOP)
+            posix.killpg(worker, _signal.SIGSTOP)
             _raise(number)
-            os.killpg(worker, _signal.SIGCONT)
+            posix.killpg(worker, _signal.SIGCONT)
         else:
-            os.kill(-worker if is_for_job else worker, number)
+            posix.kill(-worker if is_for_job else worker, number)
     except ProcessLookupError:
         return
 
@@ -140,14 +140,14 @@ def _run_in_foreground(argv: list[str], handled: set[int]) -> int:
     """The program gets the terminal's signals itself, and decides what they mean."""
     defaults = (_signal.SIGPIPE, _signal.SIGXFSZ)
     try:
-        pid = os.posix_spawnp(argv[0], argv, os.environ, setsigmask=(), setsigdef=defaults)
+        pid = posix.posix_spawnp(argv[0], argv, posix.environ, setsigmask=(), setsigdef=defaults)
     except OSError:
         return 127
     _signal.pthread_sigmask(_signal.SIG_BLOCK, [_signal.SIGCHLD])
-    while not (ended := os.waitpid(pid, os.WNOHANG))[0]:
+    while not (ended := posix.waitpid(pid, posix.WNOHANG))[0]:
         found = _signal.sigwaitinfo({*handled, _signal.SIGCHLD})
         if found.si_signo == _signal.SIGTSTP:
             _raise(found.si_signo)
         elif found.si_code <= 0:
-            os.kill(pid, found.si_signo)
-    return os.waitstatus_to_exitcode(ended[1])
+            posix.kill(pid, found.si_signo)
+    return posix.waitstatus_to_exitcode(ended[1])
