@@ -33,7 +33,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   bench api               measure the REST API with 1,000 guests and a dead node
   bench backup            compare full backups, plain restic and repositories
   bench build             measure a cold build beside the bare tools
-  bench commands [GUESTS ...]
+  bench commands [PART ...] [GUESTS ...]
                           compare everyday commands with the bare tools
   bench firewall          measure the firewall's share of a guest's start
   bench import            measure the extraction of a Proxmox VE backup
@@ -216,8 +216,9 @@ namespaces with 100 and 1,000 guests, after a build. build measures a cold build
 without ZFS beside the bare tools; 'build zfs' compiles OpenZFS with and without debug
 information. All need a checkout.
 
-'bench commands [GUESTS ...]' compares everyday commands with the bare tools, on three
-nodes in namespaces. The default numbers of guests are 10 and 1000.
+'bench commands [PART ...] [GUESTS ...]' compares everyday work with the bare tools, on
+three nodes in namespaces. The default numbers of guests are 10 and 1000. The parts are
+cli, api, ui, incus, cpu and memory; docs/development.md describes them.
 
 'bench cluster [SIZE ...] [--minutes N]' forms clusters in namespaces, from a kit
 and by joining. The default sizes are 3, 8, 16, and the most that fit into RAM.

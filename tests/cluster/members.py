@@ -28,6 +28,14 @@ DOMAIN = """<domain type='qemu'>
 NAS = "/var/lib/slipway/storages/nas"
 MOVED_SECONDS = 300.0
 ENABLE_SECONDS = 600.0
+CLOSE_KIT = """
+import sys
+sys.path.insert(0, "/usr/lib/slipway")
+from agent.cluster import kit_closing
+from agent.cluster.pacemaker.cib import Cib
+kit_closing.SETTLE_SECONDS = 0
+kit_closing.close_kit_when_due(sys.argv[1], Cib(), kit_closing.Pcsd())
+"""
 
 
 def three_members(lab: Laboratory) -> Members:
@@ -123,14 +131,20 @@ def wait_for_ha(node: Node, name: str, place: str) -> None:
     wait_until(there, MOVED_SECONDS, f"{name} to run on {place}", where=node.name)
 
 
-def three_hosts_with_ha(lab: Laboratory) -> Members:
-    """A cluster from a kit, with fencing, whose members can run VMs and containers."""
+def three_hosts_with_ha(lab: Laboratory, *, hurry: bool = False) -> Members:
+    """A cluster from a kit, with fencing, whose members can run VMs and containers.
+
+    hurry: close the kit at once, and not two minutes after the last node has arrived.
+    """
     made = first, _, _ = tuple(blank_host(lab, number, stores_limits=True) for number in (1, 2, 3))
     for node in made:
         node.boot()
         start_bridge(node)
     lab.form(made, kit := lab.kit(lab.nodes, ha=True))
     start_hosts(made)
+    for node in made if hurry else ():
+        # If this fails, the controller closes the kit at its usual time.
+        node.run(["python3", "-I", "-c", CLOSE_KIT, node.name], check=False)
     wait_until_kit_is_closed(made, kit)
     wait_online(first, {node.name for node in made})
     return made
