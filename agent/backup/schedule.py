@@ -11,6 +11,7 @@ from agent.backup import schedule_formats
 from agent.backup.job_model import BackupJob, BackupJobs
 from agent.core.command_plan import Command, command, plan_write_file, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.file_calls import delete_files
 from agent.core.process import run
 from agent.core.template import render
 from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
@@ -97,5 +98,5 @@ def _plan_remove_units(name: str) -> Iterator[Command]:
         yield command("systemctl", "disable", "--now", f"{unit}.timer")
     # Without its unit file, a running service would be killed and could not clean up.
     yield command("systemctl", "stop", f"{unit}.service")
-    yield command("rm", "--force", UNIT_DIR / f"{unit}.timer", UNIT_DIR / f"{unit}.service")
+    yield Command(delete_files(UNIT_DIR / f"{unit}.timer", UNIT_DIR / f"{unit}.service"))
     yield command("systemctl", "daemon-reload")

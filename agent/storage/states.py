@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.core.command_plan import Command, plan_replace_file
+from agent.core.file_calls import delete_files
 from agent.core.files import list_written_files, write_atomically
 from agent.node import hypervisor
 
@@ -47,4 +48,4 @@ def plan_mark_disconnected(name: str) -> Command:
 
 def plan_delete_files(*paths: Path) -> Command:
     """Plan to delete the generated files of a storage."""
-    return Command(("rm", "--force", *map(str, paths)))
+    return Command(delete_files(*paths))

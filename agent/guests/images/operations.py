@@ -14,6 +14,7 @@ from agent.core.caller import Role, current_caller
 from agent.core.command_plan import Command, destructive_command, plan_call, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.field_types import check_absolute
+from agent.core.file_calls import delete_files, query_status
 from agent.core.files import write_atomically
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
@@ -32,6 +33,7 @@ from agent.ownership.disk_dependencies import list_dependent_guests
 from agent.ownership.keys import format_guest_key
 from agent.ownership.vm_search import read_vms
 from agent.runtime.dispatch.router import call
+from agent.storage.mounts import choose_call
 
 
 class ImageList(LenientModel):
@@ -192,10 +194,11 @@ def delete_snippet(request: SnippetRequest) -> Plan:
 
 
 def _plan_deletion(path: Path) -> Command:
-    same = require_output(
-        "stat", "--format=inode %i.", path, contains=f"inode {path.lstat().st_ino}."
+    query = choose_call(path.parent, query_status(path, "inode %i."))
+    same = require_output(query, contains=f"inode {path.lstat().st_ino}.")
+    return destructive_command(
+        choose_call(path.parent, delete_files(path, missing_ok=False)), preconditions=[same]
     )
-    return destructive_command("rm", path, preconditions=[same])
 
 
 def _add_image(request: AddRequest, name: str, origin: transfer.Origin, *words: str) -> Plan:

@@ -20,6 +20,7 @@ from typing import Literal
 
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.file_calls import rename_without_replacing
 from agent.core.files import list_written_files, temporary_path
 from agent.core.process import run
 from agent.core.progress import warn
@@ -27,7 +28,7 @@ from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_
 from agent.node import hypervisor
 from agent.ownership.disk_dependencies import DiskUsers
 from agent.storage import reachability, registry
-from agent.storage.mounts import is_unmounted_storage
+from agent.storage.mounts import choose_call, is_unmounted_storage
 from agent.storage.sources import DeviceSource
 
 DEFAULT_STORAGE = "local"
@@ -149,7 +150,7 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
             os.fchmod(file.fileno(), choose_mode(path.name))
             os.fsync(file.fileno())
         require_unused_name(path)
-        run(["mv", "--update=none-fail", "--no-target-directory", partial, path])
+        run(choose_call(path.parent, rename_without_replacing(partial, path)))
     finally:
         partial.unlink(missing_ok=True)
 

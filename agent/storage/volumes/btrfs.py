@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
+from agent.core.file_calls import query_status
 from agent.core.preconditions import require_absent, require_output
 from agent.core.process import run
 from agent.storage.space import Space, measure_folder
@@ -105,7 +106,8 @@ class BtrfsFileSystem(SiblingSnapshots):
     def _plan_clone(self, base: Volume, *options: str) -> Command:
         argv = ("btrfs", "subvolume", "snapshot", *options, base.source.path, self.location)
         # If the target is an existing directory, btrfs would create the snapshot inside it.
-        free = require_absent("stat", self.path, otherwise="a disk of this name already exists")
+        status = query_status(self.path, "%n")
+        free = require_absent(status, otherwise="a disk of this name already exists")
         return replace(
             plan_create_with_undo(*argv, undo=self._delete_argv()), preconditions=(free,)
         )

@@ -28,11 +28,20 @@ def member(layers):
 
 
 def test_a_vms_life(member):
-    member.check(CREATE.format("own"), Cost(60, reads=30, writes=1, connections=4))
-    member.check("vm show own", Cost(60, reads=30, connections=4))
-    member.check("vm set own --memory 192M", Cost(60, reads=30, writes=1, connections=4))
-    member.check("vm snapshot own first", Cost(60, reads=30, writes=2, connections=4))
-    member.check("vm delete own", Cost(60, reads=30, writes=2, connections=4))
+    member.check(CREATE.format("own"), Cost(7, reads=1, writes=1, connections=1))
+    member.check("vm show own", Cost(0, connections=1))
+    member.check("vm set own --memory 192M", Cost(6, reads=1, writes=1, connections=1))
+    member.check("vm snapshot own first", Cost(10, reads=1, writes=1, connections=1))
+    member.check("vm clone own second", Cost(9, reads=1, writes=1, connections=1))
+    member.check("vm delete own", Cost(6, reads=1, writes=1, connections=1))
+
+
+def test_the_list_of_backups(member, capsys):
+    for guest in ("first", "gone", "lost"):
+        for time in ("20260101T010000Z", "20260102T010000Z"):
+            Path("/var/lib/libvirt/images/backup/vm", guest, time).mkdir(parents=True)
+    member.check("backup list --from local", Cost(2, reads=1, connections=1))
+    assert capsys.readouterr().out.count("lost") == 2
 
 
 @pytest.fixture
@@ -51,8 +60,8 @@ def test_a_containers_life(member, box):
     )
     member.check("container list", Cost(1))
     member.check(f"container set {box} --tags web", Cost(9, reads=1, writes=1))
-    member.check(f"container snapshot {box} first", Cost(11, reads=1, writes=1))
-    member.check(f"container clone {box} {box}-copy", Cost(21, reads=2, writes=1))
+    member.check(f"container snapshot {box} first", Cost(10, reads=1, writes=1))
+    member.check(f"container clone {box} {box}-copy", Cost(20, reads=2, writes=1))
     member.check(f"container delete {box}-copy", Cost(17, reads=1, writes=1))
 
     # From here on, LXC's hook refuses each start for which it asks `slipway`.

@@ -340,7 +340,7 @@ def test_a_machine_comes_back_from_its_backup(
     node1: config.NodeConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`vda` was an image, `vdb` a raw disk, as volumes of ZFS are."""
-    monkeypatch.setattr(own_guests, "_claims", dict)
+    monkeypatch.setattr(own_guests, "_claims", lambda _cluster: {})
     with libvirt():
         restore_folder("old", BACKUPS, None, "old")
         listed = run(["virsh", "domblklist", "old"]).stdout

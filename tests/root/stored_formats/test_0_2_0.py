@@ -131,7 +131,7 @@ def test_backup_schedules_and_failures():
 
 def test_a_vm_is_restored_from_its_backup(tmp_path, monkeypatch):
     """`vda` was a qcow2 image, `vdb` a raw one."""
-    monkeypatch.setattr(local_guests, "_claims", dict)
+    monkeypatch.setattr(local_guests, "_claims", lambda _cluster: {})
     with libvirt():
         restore_folder("old", SAMPLES / "srv/backups", None, "old")
     for target in ("vda", "vdb"):

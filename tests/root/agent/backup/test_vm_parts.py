@@ -203,7 +203,9 @@ def stopped_under_ha(monkeypatch, tmp_path):
     definition_copy_path("vm-win").write_text(read_vm("win").xml)
     run(["virsh", "undefine", "win", "--keep-nvram", "--keep-tpm"])
     monkeypatch.setattr(
-        local_guests, "_claims", lambda: {"vm-win": OwnershipClaim(socket.gethostname(), ("1",))}
+        local_guests,
+        "_claims",
+        lambda _cluster: {"vm-win": OwnershipClaim(socket.gethostname(), ("1",))},
     )
     (tmp_path / "crm_mon").write_text('<r><resource id="vm-win" active="false"/></r>')
     (tmp_path / "cibadmin").write_text("<status/>")

@@ -145,13 +145,13 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     monkeypatch.setattr(
         local_guests,
         "_claims",
-        lambda: {"vm-db": OwnershipClaim(socket.gethostname(), ("1" * 64,))},
+        lambda _cluster: {"vm-db": OwnershipClaim(socket.gethostname(), ("1" * 64,))},
     )
     assert "db" in executor.list_guests_to_back_up()
     assert executor.back_up_guests(["db"], tmp_path, KEEP_ONE) == ()
     disk.unlink()
     raw.unlink()
-    monkeypatch.setattr(local_guests, "_claims", dict)
+    monkeypatch.setattr(local_guests, "_claims", lambda _cluster: {})
     restore_folder("db", tmp_path, None, "db")
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"

@@ -194,7 +194,7 @@ class Disks:
                 self.rename(old, new)
             case ("mv", "--no-target-directory", old, new):
                 Path(old).rename(new)
-            case ("stat", path):
+            case ("stat", _, path):
                 self.get(path)
         return None
 

@@ -34,7 +34,7 @@ def backed_up(monkeypatch):
         done[node] = list(request.guests)
         return Plan()
 
-    monkeypatch.setattr(operations, "locate_guest", OWNERS.get)
+    monkeypatch.setattr(operations, "locate_guest", lambda name, *_: OWNERS.get(name))
     monkeypatch.setattr(operations, "local_node_name", lambda: "node1")
     monkeypatch.setattr(operations, "current_caller", lambda: Caller("root", Role.ROOT))
     monkeypatch.setattr(operations.router, "call", call)
