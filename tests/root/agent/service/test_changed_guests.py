@@ -28,20 +28,16 @@ CLAIMS = get_digests_path(Watcher.GUESTS)
 
 @pytest.fixture(scope="module")
 def started(tmp_path_factory):
-    with counted_member(tmp_path_factory.mktemp("member")) as made:
-        yield made, process.execute
+    with counted_member(tmp_path_factory.mktemp("member")):
+        yield
 
 
-@pytest.fixture
+@pytest.fixture(autouse=True)
 def member(started, monkeypatch):
-    made, execute = started
-    # The executor is restored after each test.
-    monkeypatch.setattr(process, "execute", execute)
     monkeypatch.setattr(guests, "start_maintenance_if_needed", lambda *_: None)
     for _ in range(2):
         records.reconcile_records()
         guests.reconcile_guests()
-    return made
 
 
 def define(name):
@@ -60,10 +56,12 @@ def change_elsewhere(key, text, generation=1):
     commit_claims(cluster := ClusterSnapshot(), cluster.texts(), {key: claim})
 
 
-def list_programs(member, work):
-    member.programs.clear()
-    work()
-    return [argv[1] if argv[0] == "cibadmin" else argv[0] for argv in member.programs]
+def list_programs(work):
+    programs, execute = [], process.execute
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr(process, "execute", lambda x: programs.append(x.argv) or execute(x))
+        work()
+    return [argv[1] if argv[0] == "cibadmin" else argv[0] for argv in programs]
 
 
 def notice(*paths):
@@ -71,29 +69,29 @@ def notice(*paths):
     guests.update_guests(paths or [CLAIMS])
 
 
-def test_a_creation_and_a_deletion_take_one_write_each_and_touch_no_other_guest(member):
+def test_a_creation_and_a_deletion_take_one_write_each_and_touch_no_other_guest():
     path, cluster = define("one"), ClusterSnapshot()
     define("other")
     cluster.texts()
     for expected in (["node1"], []):
-        programs = list_programs(member, lambda: publish(["vm-one"], cluster))
+        programs = list_programs(lambda: publish(["vm-one"], cluster))
         assert [each for each in programs if each != "corosync-quorumtool"] == ["--modify"]
         assert [each.node for each in [read_claim("vm-one")] if each] == expected
         assert definition_copy_path("vm-one").exists() is bool(expected)
         # The node that has published has nothing left to do.
-        assert list_programs(member, lambda: notice(CLAIMS, path)) == []
+        assert list_programs(lambda: notice(CLAIMS, path)) == []
         path.unlink(missing_ok=True)
     assert read_claim("vm-other") is None
     records.reconcile_records()
     assert cib.TOMBSTONE not in cib.read_properties()
 
 
-def test_another_members_change_takes_one_query(member):
+def test_another_members_change_takes_one_query():
     copy = definition_copy_path("vm-far")
     change_elsewhere("vm-far", "<domain/>")
-    assert list_programs(member, notice) == ["--query", "corosync-quorumtool"]
+    assert list_programs(notice) == ["--query", "corosync-quorumtool"]
     assert copy.read_text() == "<domain/>"
-    assert list_programs(member, lambda: notice(copy)) == []
+    assert list_programs(lambda: notice(copy)) == []
     copy.write_text("damaged")
     notice(copy)
     assert copy.read_text() == "<domain/>"
@@ -102,7 +100,7 @@ def test_another_members_change_takes_one_query(member):
     assert not copy.exists()
 
 
-def test_a_hint_publishes_its_guest_and_a_new_key_all(member):
+def test_a_hint_publishes_its_guest_and_a_new_key_all():
     define("missed")
     notice(define("hinted"))
     REPLICATION_KEYS["node2"].write(ClusterSnapshot(), "key")
@@ -113,7 +111,7 @@ def test_a_hint_publishes_its_guest_and_a_new_key_all(member):
     assert read_claim("vm-missed")
 
 
-def test_an_old_snapshot_does_not_revert_a_copy(member):
+def test_an_old_snapshot_does_not_revert_a_copy():
     change_elsewhere("vm-old", "<domain>1</domain>")
     (cluster := ClusterSnapshot()).texts()
     change_elsewhere("vm-old", "<domain>2</domain>", 2)
@@ -122,7 +120,7 @@ def test_an_old_snapshot_does_not_revert_a_copy(member):
     assert definition_copy_path("vm-old").read_text() == "<domain>2</domain>"
 
 
-def test_nothing_changes_without_quorum(member, monkeypatch):
+def test_nothing_changes_without_quorum(monkeypatch):
     write_atomically(definition_copy_path("vm-alone"), "<domain/>")
     monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(5, quorate=False))
     monkeypatch.setattr(ClusterSnapshot, "view", None)
@@ -150,7 +148,7 @@ def read_stored(key):
     return DefinitionCipher().open(key, read_claim(key))
 
 
-def test_an_ha_managed_guests_claim_changes_first_and_once(member, managed):
+def test_an_ha_managed_guests_claim_changes_first_and_once(managed):
     (key, copy), cluster = managed, ClusterSnapshot()
 
     def write():
@@ -161,7 +159,7 @@ def test_an_ha_managed_guests_claim_changes_first_and_once(member, managed):
         store_managed_definition(key, "new", write, cluster)
         publish([key], cluster)
 
-    assert list_programs(member, change).count("--modify") == 1
+    assert list_programs(change).count("--modify") == 1
     assert (read_stored(key), copy.read_text()) == ("new", "new")
 
 
