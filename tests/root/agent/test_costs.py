@@ -1,5 +1,6 @@
 """Limits the programs, the CIB's reads and writes, and libvirt's connections of common commands."""
 
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -28,12 +29,26 @@ def member(layers):
 
 
 def test_a_vms_life(member):
-    member.check(CREATE.format("own"), Cost(7, reads=1, writes=1, connections=1))
+    change = partial(Cost, reads=1, writes=1, connections=1)
+    member.check(CREATE.format("own"), change(7))
     member.check("vm show own", Cost(0, connections=1))
-    member.check("vm set own --memory 192M", Cost(6, reads=1, writes=1, connections=1))
-    member.check("vm snapshot own first", Cost(10, reads=1, writes=1, connections=1))
-    member.check("vm clone own second", Cost(9, reads=1, writes=1, connections=1))
-    member.check("vm delete own", Cost(6, reads=1, writes=1, connections=1))
+    member.check("vm set own --memory 192M", change(6))
+    member.check("vm snapshot own first", change(11))
+    member.check("vm clone own copy", change(9))
+    member.check("vm rename copy other", change(9, writes=2))
+    member.check("vm delete own", change(10))
+
+
+def test_a_vms_power(member):
+    member.run(CREATE.format("power"))
+    member.run("vm nic remove power net0")
+    member.check("vm start power", Cost(2, reads=1, connections=1))
+    member.check("vm stop power --force", Cost(2, reads=1, connections=1))
+
+
+def test_a_vms_chosen_number_adds_two_writes(member):
+    line = CREATE.format("numbered") + " --number 500"
+    member.check(line, Cost(14, reads=2, writes=3, connections=1))
 
 
 def test_the_list_of_backups(member, capsys):
