@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
+from xml.etree.ElementTree import Element, tostring
 
 import pytest
 
@@ -25,7 +26,8 @@ from agent.backup import executor as backup
 from agent.backup.plan import get_partial_path, plan_begin_and_commit, plan_flush
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.cib import PREFIX, Cib
+from agent.cluster.pacemaker.guard import add_property
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process
 from agent.core.command_plan import command
@@ -78,7 +80,7 @@ class Years(World):
     def __init__(self, seed: object, place: Path) -> None:
         super().__init__({name: Machine(hostname=name) for name in ("node1", "node2", "node3")})
         self.chance, self.place, self.here = random.Random(str(seed)), place, "node1"
-        self.time, self.numbers = BEGIN, count(1)
+        self.time, self.numbers, self.epochs = BEGIN, count(1), count(1)
         self.gone: dict[str, Machine] = {}
         self.wanted: dict[str, set[int]] = {}
         self.saved: dict[str, list[int]] = {}
@@ -161,6 +163,14 @@ class Years(World):
                 return "S_NOT_DC"
             case "cibadmin", "--query", "--no-children", *_:
                 return "<cib have-quorum='1'/>"
+            case "cibadmin", "--query", "--xpath", "/cib", "--no-children":
+                return f"<cib have-quorum='1' epoch='{next(self.epochs)}'/>"
+            case "cibadmin", "--query", "--scope", "configuration":
+                properties = Element("crm_config")
+                for name, text in self.cib.texts().items():
+                    add_property(properties, PREFIX + name, text)
+                resources = self.run_program("cibadmin", "--query", "--scope", "resources")
+                return f"<configuration>{tostring(properties).decode()}{resources}</configuration>"
             case "cibadmin", "--query", "--scope", "resources":
                 pairs = (
                     f"<nvpair name='config' value='{definition_copy_path(k)}'/>"
