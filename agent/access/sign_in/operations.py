@@ -87,9 +87,12 @@ def enrol_account(request: AccountRequest) -> NewSecondFactor:
     with files.lock_secrets():
         cluster = _catch_up()
         account = find_record(user).read(cluster.store.texts()) if cluster else None
+        if cluster and account and account.deleted_on and _is_gone_from_members(account):
+            account = Account(user=user, node=node, removal=account.removal)
+            find_record(user).write(cluster.store, account)
         shared, before = account.shared if account else None, files.read_secrets().get(user)
         # Running the command on each node gives each its own secret.
-        is_others = bool(account and shared and account.node != node)
+        is_others = bool(account and shared and (account.node != node or account.deleted_on))
         is_copy = shared and before and take_fingerprints(before).secret == shared.secret
         if (shared or before is not None) and not (is_others and (is_copy or before is None)):
             raise SlipwayError(
@@ -267,6 +270,12 @@ def _query_members() -> tuple[dict[str, dict[str, Fingerprints]], dict[str, str]
         except SlipwayError as error:
             errors[node] = error.message
     return found, errors
+
+
+def _is_gone_from_members(account: Account) -> bool:
+    found, errors = _query_members()
+    secrets = {each[account.user].secret for each in found.values() if account.user in each}
+    return not errors and not (account.shared and account.shared.secret in secrets)
 
 
 def _may_be_enrolled_elsewhere(user: str) -> bool:

@@ -1,7 +1,7 @@
 """Carries out the withdrawals of this node's accounts.
 
-An account of the same name on another member is the same user, so tickets, tokens, grants and the
-TOTP secret end on all members. A session of the web UI belongs to one node, and ends only there.
+An account of the same name on another member is the same user, so tickets, tokens and grants end on
+all members. A session of the web UI belongs to one node, and ends only there.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from agent.access.changes import change_access
 from agent.access.model import AccessConfig, Grant
 from agent.access.section import SECTION
-from agent.access.sign_in.second_factors.operations import delete_shared_secret
+from agent.access.sign_in.second_factors.operations import retire_shared_secret
 from agent.access.withdrawal.memory import note_withdrawals, save_memory
 from agent.access.withdrawal.model import Memory, Withdrawal, find_record, select_latest
 from agent.access.withdrawal.web_sessions import end_web_sessions
@@ -36,7 +36,7 @@ def _inform_cluster(memory: Memory) -> None:
         for user in memory.unpublished:
             _publish(snapshot.store, memory.withdrawals[user])
         for user in memory.deleted:
-            delete_shared_secret(snapshot.store, user)
+            retire_shared_secret(snapshot.store, user)
     _revoke_grants(memory, snapshot.read(SECTION))
 
 

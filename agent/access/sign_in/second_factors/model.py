@@ -51,12 +51,18 @@ class Removal(LenientModel):
 
 
 class Account(LenientModel):
-    """The cluster's record. `node` has run the last command, and `shared` is None if it removed."""
+    """The cluster's record. `node` has run the last command, and `shared` is None if it removed.
+
+    Attributes:
+        deleted_on: A member on which the account was deleted. The secret then stays in force on
+            the members that have both it and the account, and on no other.
+    """
 
     user: AccountName
     node: str
     shared: Fingerprints | None = None
     removal: Removal | None = None
+    deleted_on: str | None = None
 
 
 ACCOUNTS = registry.SECOND_FACTORS.with_codec(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 from contextlib import suppress
 
 from agent.access.sign_in.second_factors import files
@@ -10,7 +9,6 @@ from agent.access.sign_in.second_factors.model import (
     Account,
     AccountName,
     Fingerprints,
-    Removal,
     find_record,
     is_intact,
     take_fingerprints,
@@ -89,17 +87,21 @@ def fetch_secret(user: str, secret: str) -> str:
     )
 
 
-def delete_shared_secret(records: RecordStore, user: str) -> None:
-    """Make the members delete the cluster's secret of a deleted account. Raises SlipwayError."""
-    account, node = find_record(user).read(records.texts()), local_node_name()
-    if account is None or account.shared is None:
-        return
-    # Another secret on this node is that of a new account, which was enrolled without quorum.
-    own = files.read_secrets().get(user)
-    is_new = own is not None and take_fingerprints(own).secret != account.shared.secret
-    members = (*list_other_members(), *(() if is_new else (node,)))
-    removal = Removal(id=uuid.uuid4().hex, members=members)
-    find_record(user).write(records, Account(user=user, node=node, removal=removal))
+def retire_shared_secret(records: RecordStore, user: str) -> None:
+    """Leave a deleted account's secret only to the members that still have the account.
+
+    Without it, they would accept the password alone. Raises SlipwayError or OSError.
+    """
+    record, node = find_record(user), local_node_name()
+    with files.lock_secrets():
+        account = record.read(records.texts())
+        if account is None or account.shared is None:
+            return
+        record.update(records, lambda x: (x or account).model_copy(update={"deleted_on": node}))
+        # It may have been fetched again. Another secret is that of a new account.
+        own = files.read_secrets().get(user)
+        if own is not None and take_fingerprints(own).secret == account.shared.secret:
+            (files.locate_folder() / user).unlink()
 
 
 def publish_secret(records: RecordStore, user: str) -> None:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pwd
 from collections.abc import Callable
 from typing import TypeAlias
 
+from agent.access.known_accounts import is_known
 from agent.access.sign_in.second_factors import files
 from agent.access.sign_in.second_factors.model import (
     ACCOUNTS,
@@ -51,7 +53,11 @@ def _update_file(
     is_removed = removal and node in removal.members and memory.removals.get(user) != removal.id
     own = take_fingerprints(text).secret if text and is_intact(text) else None
     is_shared = shared and own == shared.secret
-    if shared and (is_shared or is_removed or own is None):
+    if account.deleted_on and (text is None or not is_known(user, pwd.getpwnam)):
+        # An account that is created here later must not find the secret.
+        if is_shared or is_removed:
+            (files.locate_folder() / user).unlink(missing_ok=True)
+    elif shared and (is_shared or is_removed or own is None):
         # A removed secret stays until its successor has arrived, because a local account without
         # a file needs no code at all.
         source = text if text and is_shared else fetch(user, shared.secret)

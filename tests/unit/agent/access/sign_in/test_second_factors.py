@@ -11,7 +11,7 @@ from agent.access.sign_in.second_factors import files
 from agent.access.sign_in.second_factors.model import is_account_file, take_fingerprints
 from agent.access.sign_in.second_factors.operations import (
     SecretRequest,
-    delete_shared_secret,
+    retire_shared_secret,
     send_secret,
     synchronize_secrets,
 )
@@ -156,18 +156,72 @@ def test_a_secret_that_is_known_to_be_deleted_is_not_restored(nodes, tmp_path, c
         operations.restore_accounts(request.model_copy(update={"users": ("bert",)}))
 
 
+@pytest.fixture
+def holders(nodes, monkeypatch):
+    """The members that have the account."""
+    names = set(NAMES)
+    monkeypatch.setattr(
+        pwd, "getpwnam", lambda x, find=pwd.getpwnam: find(x * (nodes.name in names))
+    )
+    return names
+
+
+def delete_account(nodes, name):
+    """The account is created again at once."""
+    nodes.use(name)
+    files.delete_own_secret("root")
+    retire_shared_secret(nodes.cib, "root")
+    sync(nodes, *sorted(nodes.online))
+
+
 @pytest.mark.parametrize("own", ["none", "fetched again", "new"])
-def test_the_secret_of_a_deleted_account_ends_on_all_members(nodes, own):
+def test_the_secret_of_a_deleted_account_stays_only_where_the_account_does(nodes, holders, own):
+    holders.remove("node3")
     enrol(nodes, "node2")
-    nodes.use("node1")
+    text = read(nodes, "node1")
     files.delete_own_secret("root")
     if own == "fetched again":
         sync(nodes, "node1")
     if own == "new":
         write(nodes, "node1", OLD)
-    delete_shared_secret(nodes.cib, "root")
+    retire_shared_secret(nodes.cib, "root")
     sync(nodes, *NAMES)
-    assert read_all(nodes) == [OLD if own == "new" else None, None, None]
+    holders.add("node3")
+    sync(nodes, *NAMES)
+    assert read_all(nodes) == [OLD if own == "new" else None, text, None]
+
+
+def test_a_recreated_account_is_enrolled_without_touching_the_others(nodes):
+    codes = enrol(nodes, "node1").codes
+    delete_account(nodes, "node1")
+    enrol(nodes, "node1")
+    use_code(nodes, "node2", codes[0])
+    sync(nodes, "node2", *NAMES)
+    first, second, third = read_all(nodes)
+    assert second == third != first and codes[1] in third and codes[0] not in third
+
+
+def test_an_account_that_was_deleted_everywhere_gets_a_new_shared_secret(nodes):
+    enrol(nodes, "node1")
+    old = read(nodes, "node1")
+    for name in NAMES:
+        delete_account(nodes, name)
+    assert read_all(nodes) == [None] * 3
+    enrol(nodes, "node2")
+    (new,) = set(read_all(nodes))
+    assert new not in (old, None)
+
+
+def test_deleting_an_account_does_not_save_a_lost_secret_on_a_member_that_was_off(nodes):
+    enrol(nodes, "node1")
+    lost = read(nodes, "node3")
+    nodes.online.remove("node3")
+    remove(nodes, "node1")
+    enrol(nodes, "node1")
+    delete_account(nodes, "node1")
+    nodes.online.add("node3")
+    sync(nodes, "node3")
+    assert read(nodes, "node3") == read(nodes, "node2") not in (lost, None)
 
 
 def test_used_codes_never_come_back(nodes):
