@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 import threading
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
@@ -83,20 +83,21 @@ def make_application(
         )
         return StreamingResponse(lines, media_type=JSON_LINES)
 
-    def report(subject: ReportSubject) -> Callable[[Request], Awaitable[Response]]:
-        async def respond(request: Request) -> Response:
-            chunks = stream_from_worker(
-                lambda send: send(read_report(subject)), request.is_disconnected, must_finish=False
-            )
-            document = b"".join([chunk async for chunk in chunks]).strip()
-            status = HTTPStatus.OK if document else HTTPStatus.INTERNAL_SERVER_ERROR
-            return Response(document, status, media_type="application/json")
-
-        return respond
-
-    reports = [Route(f"/{subject}", report(subject)) for subject in SUBJECTS]
+    reports = [Route(f"/{x}", partial(_serve_report, partial(read_report, x))) for x in SUBJECTS]
     calls = [Route(x, call, methods=["POST"]) for x in (protocol.ROUTE, *STREAMS)]
     return Starlette(routes=[*calls, *reports])
+
+
+async def _serve_report(read: Callable[[], bytes], request: Request) -> Response:
+    # Every account can reach the Unix socket, and a report is not filtered by role.
+    if isinstance(request.scope["state"][PEER], LocalPeer):
+        return _refuse(HTTPStatus.FORBIDDEN, "this socket serves no status reports")
+    chunks = stream_from_worker(
+        lambda send: send(read()), request.is_disconnected, must_finish=False
+    )
+    document = b"".join([chunk async for chunk in chunks]).strip()
+    status = HTTPStatus.OK if document else HTTPStatus.INTERNAL_SERVER_ERROR
+    return Response(document, status, media_type="application/json")
 
 
 async def _read_body(request: Request) -> bytes | None:

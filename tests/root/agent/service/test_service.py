@@ -26,6 +26,7 @@ from agent.core.command_plan import command, plan_create_directory
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Plan, Request, apply_plan
 from agent.core.progress import Message, listening
+from agent.monitoring.overview.model import SUBJECTS
 from agent.runtime.dispatch import client, protocol, router
 from agent.runtime.dispatch.protocol import Call
 from agent.runtime.tasks import files
@@ -161,6 +162,14 @@ def test_the_loopback_port_serves_reports_and_no_operations():
         assert session.get(f"{base}/node").json() == "node"
         body = Call(caller=ALICE).model_dump_json()
         assert session.post(f"{base}/v1/operations/sample.whoami", body).status_code == 403
+
+
+@pytest.mark.parametrize("groups", [(), ("slipway-viewers",)])
+def test_the_unix_socket_serves_no_reports(groups):
+    for subject in SUBJECTS:
+        with connect_as(NOBODY, *groups) as connection:
+            connection.sendall(f"GET /{subject} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+            assert connection.recv(100).split()[1] == b"403"
 
 
 def test_one_account_cannot_take_all_connections():
