@@ -17,7 +17,7 @@ from cryptography import x509
 from agent.cluster import kit_closing, leave, pcsd_token_rotation, removal_cleanup, units
 from agent.cluster.enrolment_client import EnrolmentClient
 from agent.cluster.enrolment_protocol import RenewRequest
-from agent.cluster.join import store_ca_key
+from agent.cluster.join import joined_node_name, store_ca_key
 from agent.cluster.kit_quorum import stop_waiting_for_absent_nodes
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.network import libvirt, links, tunnel
@@ -100,6 +100,7 @@ def reconcile_credentials(
     Each step can make another one necessary.
     """
     stop_waiting_for_absent_nodes(shared)
+    _finish_replacement(folder, shared)
     if libvirt.link_certificates(folder):
         libvirt.reload_certificates(systemd)
     for _ in range(LOOKS):
@@ -129,6 +130,14 @@ def reconcile_credentials(
         if not leave.remove_leaving_members(own, shared):
             return
     raise TransientError("the cluster's records keep changing")
+
+
+def _finish_replacement(folder: ClusterStateDir, shared: RecordStore) -> None:
+    """Only the new server knows when a rotation can no longer disturb its join."""
+    own = joined_node_name(folder)
+    if own and not folder.request.exists() and registry.REPLACEMENTS[own].exists(shared.texts()):
+        removal_cleanup.request_key_rotation(shared)
+        registry.REPLACEMENTS[own].delete(shared)
 
 
 def _finish_membership_changes(

@@ -38,6 +38,7 @@ NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
     registry.SHUTDOWNS,
     registry.REQUESTED_ADDRESSES,
     registry.ADDED_LINKS,
+    registry.REPLACEMENTS,
     registry.PCSD_TOKEN_REQUESTS,
     registry.RENEWAL_REQUESTS,
     registry.RENEWAL_RESPONSES,
@@ -64,14 +65,19 @@ def revoke_node_credentials(node: str, shared: RecordStore) -> None:
         family[node].delete(shared)
 
 
+def request_key_rotation(shared: RecordStore) -> None:
+    """Make the members rotate their pcsd tokens and Corosync's key. Raises CommandFailed."""
+    registry.COROSYNC_KEY_PENDING.write(shared, True)
+    registry.KEY_ROTATION.update(shared, lambda count: (count or 0) + 1)
+
+
 def rotate_shared_keys(shared: RecordStore) -> None:
     """Rotate the secrets that a removed node shared with the members, while the cluster runs.
 
     If Corosync's key cannot be rotated now, the controller does it later. Raises CommandFailed if
     the records cannot be changed.
     """
-    registry.COROSYNC_KEY_PENDING.write(shared, True)
-    registry.KEY_ROTATION.update(shared, lambda count: (count or 0) + 1)
+    request_key_rotation(shared)
     try:
         # The removal skips a member whose pcsd does not start in time. It needs the new list.
         pcs.distribute_corosync_conf()

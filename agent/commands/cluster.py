@@ -134,15 +134,15 @@ def _add_membership(actions: Subcommands) -> None:
         actions,
         "forget",
         "confirm that a removed node was erased",
-        "Resolve the alert about the secrets that a removed node knows. Run this after you have "
-        "erased its system disk, or have rotated everything that the alert lists.",
+        "Resolve the alert about the secrets that a removed or replaced node knows. Run this after "
+        "you have erased its former system disk, or have rotated everything that the alert lists.",
         "slipway cluster forget node3",
     )
     parser.add_argument("node", metavar="NODE", help="name of the removed node")
     set_handler(
         parser,
         forget_removed_node,
-        question="Has {node} been erased, or have its secrets been rotated?",
+        question="Is the former system disk of {node} erased, or are its secrets rotated?",
         report="The secrets of {node} are no longer reported.",
     )
 
@@ -399,7 +399,10 @@ def _print(options: argparse.Namespace) -> int:
 
 
 def _format_status(state: membership.ClusterStatus) -> str:
-    known = (f"the removed node {x.node} still has {x.what}: {x.todo}" for x in state.known_secrets)
+    known = (
+        f"the former system disk of {x.node} still has {x.what}: {x.todo}"
+        for x in state.known_secrets
+    )
     return "\n".join((format_cluster_state(state, format_definitions_report(state.guests)), *known))
 
 

@@ -144,9 +144,19 @@ def test_the_same_machine_installed_anew(lab: Laboratory, first: Node) -> None:
     node = lab.machine(4)
     plain = lab.token(first)
     assert "node4 is a member already" in refused(lab, node, plain)
+    key = (first.root / "etc/corosync/authkey").read_bytes()
+
+    def has_new_keys():
+        now = {(lab.nodes[x].root / "etc/corosync/authkey").read_bytes() for x in (2, 3)}
+        now |= {(x.root / "etc/corosync/authkey").read_bytes() for x in (first, node)}
+        done = {read_rotation(x) for x in (first, lab.nodes[2], lab.nodes[3], node)}
+        return (len(now) == 1 and key not in now and done == {rotation + 1}) or None
+
+    rotation = read_rotation(first)
     with quorum_kept(first):
         done = lab.join(node, lab.token(first, "--node", "node4", "--replace"))
         assert done.status == 0, done.stdout + done.stderr
+        wait_until(has_new_keys, 420, "keys to be renewed", where=first.name)
     wait_online(first, {*names, "node4"})
 
 
@@ -161,10 +171,11 @@ def test_a_removed_node_opens_nothing(lab: Laboratory, first: Node) -> None:
     key = (first.root / "etc/corosync/authkey").read_bytes()
     old_token = (first.root / STATE / "pcsd-token").read_text()
     serial = authority.load_certificate((stolen / "node.crt").read_text()).serial_number
+    rotation = read_rotation(first) + 1
     with quorum_kept(first):
         first.run(["slipway", "cluster", "remove", "node4"])
         for member in (first, lab.nodes[2], lab.nodes[3]):
-            wait_for_rotation(member, serial)
+            wait_for_rotation(member, serial, rotation)
     assert (first.root / "etc/corosync/authkey").read_bytes() != key
     assert (first.root / STATE / "pcsd-token").read_text() != old_token
     assert old_token not in (first.root / "var/lib/pcsd/pcs_users.conf").read_text()
@@ -183,10 +194,19 @@ def serves_alone(folder: ClusterStateDir) -> bool:
     return folder.serving.read_text().endswith(folder.serving_key.read_text())
 
 
-def wait_for_rotation(member: Node, serial: int) -> None:
-    """Wait until a member has renewed its keys, and knows that a certificate is revoked."""
+def read_rotation(member: Node) -> int:
     done = member.root / STATE / "rotation"
-    wait_until(lambda: done.exists() or None, 180, "keys to be renewed", where=member.name)
+    return int(done.read_text()) if done.exists() else 0
+
+
+def wait_for_rotation(member: Node, serial: int, number: int) -> None:
+    """Wait until a member has renewed its keys, and knows that a certificate is revoked."""
+    wait_until(
+        lambda: read_rotation(member) >= number or None,
+        180,
+        "keys to be renewed",
+        where=member.name,
+    )
 
     def find_revocation():
         text = (member.root / STATE / "revoked.crl").read_bytes()

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 from typing import Annotated
 
@@ -18,6 +19,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 from pydantic import Field, TypeAdapter
 
+from agent import features
 from agent.cluster import qdevice_certificates
 from agent.cluster.enrolment import admission, socket_rpc
 from agent.cluster.enrolment_protocol import (
@@ -36,6 +38,7 @@ from agent.cluster.membership_lock import FILE, lock_membership
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.pcs import Pcsd, PcsError
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import REPLACEMENTS
 from agent.cluster.trust import authority, records, renewal
 from agent.cluster.trust.records import SIGNERS, TrustRecords, find_leaving_members, record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -157,14 +160,18 @@ class PrivilegedHelper:
             if isinstance(decision, EnrolmentResponse):
                 log.warning("%s: %s", node, decision.error)
                 return decision
+            enrolment = known.enrolment(request.id)
             if decision:
+                if enrolment and enrolment.replace and node in view.members:
+                    secrets = import_module(features.KNOWN_SECRETS)
+                    secrets.record_known_secrets(node, self.shared, view.device)
+                    REPLACEMENTS[node].write(self.shared, True)
                 try:
                     self._add(view, certificate, request.pcsd_token)
                 except PcsError as error:
                     # An authenticated node may see the reason.
                     raise TransientError(f"pcs could not add {node}: {error.message}") from error
                 log.info("%s is a member now", node)
-            enrolment = known.enrolment(request.id)
             if enrolment and enrolment.node == node:
                 records.delete_token_records(self.shared, request.id)
                 # Revoke the certificates of the server that previously had this name.

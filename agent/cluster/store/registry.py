@@ -99,7 +99,7 @@ KIT_GRANTS = _declare_family("grant-", TEXT)
 # added-links-NODE: the node's addresses with those that the kit lacks, until Corosync has them.
 ADDED_LINKS = _declare_family("added-links-", ADDRESSES)
 
-# The number of key rotations. Each removal of a member causes one.
+# The number of key rotations. Each removal or replacement of a member causes one.
 KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH)
 # Some member does not have Corosync's new key yet.
 COROSYNC_KEY_PENDING = _declare(
@@ -107,6 +107,8 @@ COROSYNC_KEY_PENDING = _declare(
 )
 # removed-NODE: digests of the secrets that a removed node knew, until it is reported as erased.
 REMOVED_NODES = _declare_family("removed-", WORDS)
+# replaced-NODE: another server is taking this member's place, and the keys are rotated after that.
+REPLACEMENTS = _declare_family("replaced-", FLAG)
 # parting-NODE: from the node's request to leave until its removal.
 LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
 # The time at which a member last changed the CIB only to have its Pacemaker save it.

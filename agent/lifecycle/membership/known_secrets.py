@@ -1,4 +1,4 @@
-"""The secrets that removed nodes know, and that their removal does not rotate.
+"""The secrets that removed or replaced nodes know, and that are not rotated automatically.
 
 A removal records a digest of each secret's identifier. A rotation changes the identifier.
 """
@@ -86,7 +86,7 @@ def _search_settings(path: tuple[str, ...], data: Any) -> Iterator[SharedSecret]
         yield data.secret_id, f"the secret {'.'.join(path)}", _explain_rotation(path)
     elif isinstance(data, dict | list):
         if isinstance(data, dict) and data.get("kind") == "shared-lvm":
-            todo = "remove the node from the LUNs' access list on the storage server"
+            todo = "remove the former server from the LUNs' access list on the storage server"
             yield f"luns {path[-1]}", f"access to the LUNs of the storage {path[-1]}", todo
         for key, each in data.items() if isinstance(data, dict) else enumerate(data):
             yield from _search_settings((*path, str(key)), each)

@@ -46,7 +46,7 @@ export const revokeJoinTokenForm = ({ id }) => ({
 
 export const forgetNodeForm = node => ({
     title: `Forget the removed node ${node}?`, submit: "Forget", success: `Forgot ${node}`,
-    danger: `Its secrets will no longer be reported. Continue only if you have erased the system disk of ${node}, or have replaced all of them.`,
+    danger: `Its secrets will no longer be reported. Continue only if you have erased the former system disk of ${node}, or have replaced all of them.`,
     operation: "cluster.forget", request: { node },
 });
 

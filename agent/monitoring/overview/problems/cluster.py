@@ -113,8 +113,10 @@ def _evaluate_removed(known: Collection[dict[str, str]]) -> Iterator[Problem]:
         yield Problem(
             name=f"cluster/removed/{node}",
             level="warning",
-            what=f"the removed node {node} still has {', '.join(each['what'] for each in own)}",
-            todo=f"erase it, and run: slipway cluster forget {node}. Otherwise replace {steps}",
+            what=f"the former system disk of {node} still has "
+            + ", ".join(each["what"] for each in own),
+            todo=f"erase that disk, and run: slipway cluster forget {node}. "
+            f"Otherwise replace {steps}",
         )
 
 

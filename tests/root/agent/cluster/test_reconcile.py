@@ -103,6 +103,21 @@ def test_nothing_to_do(member: Member) -> None:
     assert member.systemd.restarted == [] and member.rotated == []
 
 
+def test_a_replacement_has_the_keys_rotated_after_its_join(member: Member, monkeypatch) -> None:
+    monkeypatch.setattr(crm_mon, "read_pacemaker", lambda: None)
+    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: None)
+    for node in ("node1", "node2"):
+        member.shared.replace(f"replaced-{node}", "yes")
+    member.folder.write(member.folder.member, "node1")
+    member.folder.write(member.folder.request, "{}")
+    member.refresh()
+    assert member.rotated == [] and "rotation-corosync" not in member.shared.texts()
+    member.folder.request.unlink()
+    member.refresh()
+    member.refresh()
+    assert member.rotated == [1] and "rotation-corosync" in member.shared.texts()
+
+
 def test_a_libvirt_with_links_of_an_earlier_version_gets_new_ones(member: Member) -> None:
     member.links_changed = True
     member.refresh()

@@ -31,6 +31,7 @@ from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.view import MembershipSnapshot
 from agent.core.errors import TransientError
+from agent.lifecycle.membership.known_secrets import list_known_secrets
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
 
@@ -236,6 +237,24 @@ def test_the_machine_that_was_replaced_is_no_member_any_more(lab: Lab) -> None:
         assert asked == privileged_helper.REPLACED
         assert asked.status == 403 and "another server has replaced" in asked.error
     assert lab.ask(RenewCommand(certificate=new.certificate)).status == 200
+
+
+@pytest.mark.parametrize("is_member", [True, False])
+def test_what_a_replaced_member_knows_is_listed(lab: Lab, is_member: bool) -> None:
+    if is_member:
+        old = Node(lab.token())
+        old.enrol(lab)
+        old.ready(lab)
+        lab.off.add("node2")
+    lab.shared.replace("signer-node2", "yes")
+    new = Node(lab.token(replace=True))
+    new.enrol(lab)
+    new.ready(lab)
+    lab.off.clear()
+    assert new.ready(lab).status == 200
+    texts = lab.shared.texts()
+    assert [x.node for x in list_known_secrets(texts, "")] == ["node2"] * is_member
+    assert ("replaced-node2" in texts) == is_member and not TrustRecords(texts).rotation()
 
 
 def test_three_members_have_the_authoritys_key(lab: Lab) -> None:
