@@ -27,6 +27,7 @@ from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Plan, Request, apply_plan
 from agent.core.process import run
 from agent.core.progress import Message, listening
+from agent.monitoring.overview.model import SUBJECTS
 from agent.runtime.dispatch import client, protocol, router
 from agent.runtime.dispatch.protocol import Call
 from agent.runtime.tasks import files
@@ -171,6 +172,14 @@ def test_the_previous_releases_port_serves_only_reports_and_only_while_it_is_nee
         assert session.post(base + protocol.FIRMWARE_ROUTE, body).status_code == 403
         assert session.get(f"{base}{protocol.TEMPLATE_ROUTE}SHA256SUMS").status_code == 403
     wait_for(lambda: not is_open(), "the port to close")
+
+
+@pytest.mark.parametrize("groups", [(), ("slipway-viewers",)])
+def test_the_unix_socket_serves_no_reports(groups):
+    for subject in SUBJECTS:
+        with connect_as(NOBODY, *groups) as connection:
+            connection.sendall(f"GET /{subject} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+            assert connection.recv(100).split()[1] == b"403"
 
 
 def test_one_account_cannot_take_all_connections():
