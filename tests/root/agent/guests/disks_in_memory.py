@@ -119,9 +119,8 @@ class Disks:
         match words:
             case ("lxc-info", "--name", name, *_):
                 return self.states.get(name, "STOPPED")
-            case ("lxc-ls", "--fancy", *_):
-                names = (path.parent.name for path in LXC_DIR.glob("*/config"))
-                rows = (f"{name} {self.states.get(name, 'STOPPED')} - -" for name in names)
+            case ("lxc-ls", "--active", "--fancy", *_):
+                rows = (f"{name} {x} - -" for name, x in self.states.items() if x != "STOPPED")
                 return "\n".join(("NAME STATE IPV4 IPV6", *rows))
             case ("lxc-start", "--name", name, *_):
                 if not any(disk.endswith(f"/container-{name}") for disk in self.disks):
