@@ -25,7 +25,7 @@ from agent.node import hypervisor
 from agent.node.systemd import Systemd
 from tests.unit.agent import own_node
 
-CIB = """<cib crm_feature_set="3.20.1" validate-with="pacemaker-3.10" epoch="1" num_updates="1"
+CIB = """<cib crm_feature_set="3.20.0" validate-with="pacemaker-3.10" epoch="1" num_updates="1"
 admin_epoch="0" have-quorum="1" dc-uuid="1"><configuration><crm_config/>
 <nodes><node id="1" uname="node1"/></nodes><resources/><constraints/></configuration>
 <status/></cib>"""

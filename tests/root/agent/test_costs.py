@@ -5,12 +5,17 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.process import run
+from agent.cluster import status
+from agent.cluster.snapshot import ClusterSnapshot
+from agent.core.process import ENVIRONMENT, run
 from agent.guest_model.lxc.model import container_dir
-from agent.node import config
+from agent.guests import power
+from agent.ha import query
+from agent.node import config, hypervisor
 from agent.ownership import start_guard
-from tests.root.agent.counted_member import Cost, counted_member
+from tests.root.agent.counted_member import STAND_INS, Cost, counted_member
 from tests.root.agent.guests.container import real_node
+from tests.unit.agent.own_node import stand_in
 
 CREATE = "vm create {} --disk 1G --memory 128M --no-kvm --node node1"
 
@@ -99,3 +104,43 @@ def test_the_firewalls_rules(member):
         Cost(9, reads=1, writes=1),
     )
     member.check("firewall rule remove --guest first 1", Cost(9, reads=1, writes=1))
+
+
+@pytest.fixture
+def pacemaker(member, monkeypatch):
+    """HA is on, and the real crm_mon reports what crm_simulate has done."""
+    monkeypatch.setattr(status, "read_fencing_obstacle", lambda _cluster: None)
+    monkeypatch.setattr(query, "read_storage_kinds", dict)
+    stand_in("stonith_admin", "echo '<pacemaker-result/>'")
+    stand_in("crm_mon", 'exec /usr/sbin/crm_mon "$@"')
+    run(["crm_attribute", "--name", "stonith-enabled", "--update", "false"])
+    # A refresh needs Pacemaker's controller.
+    stand_in("crm_resource", '[ "$1" = --refresh ] || exec /usr/sbin/crm_resource "$@"')
+    live = ENVIRONMENT["CIB_file"]
+    yield [
+        "crm_simulate",
+        "--xml-file",
+        live,
+        "--node-up=node1",
+        "--simulate",
+        "--save-output",
+        live,
+    ]
+    stand_in("crm_mon", STAND_INS["crm_mon"])
+
+
+def test_a_vm_under_ha(member, pacemaker):
+    member.run(CREATE.format("kept").replace("1G", "none"))
+    member.check("ha add kept --stopped", Cost(11, reads=4, writes=1, connections=1))
+    assert "kept" not in hypervisor.list_persistent_vms()
+    member.check("guest start kept", Cost(7, reads=4, writes=1))
+    run(pacemaker)
+    assert query.read_placement("vm-kept", ClusterSnapshot()).state == "started"
+    # Unlike `guest start`, this waits until Pacemaker reports the start.
+    power.start("vm", "kept", ClusterSnapshot(), dry_run=False)
+    member.check("guest stop kept", Cost(6, reads=3, writes=1, connections=1))
+    run(pacemaker)
+    member.check("cluster status", Cost(4, reads=2))
+    member.check("ha list", Cost(4, reads=2))
+    member.check("ha remove kept", Cost(30, reads=9, writes=6, connections=1))
+    assert "kept" in hypervisor.list_persistent_vms()
