@@ -48,7 +48,8 @@ class GuestRef:
 def list_guests() -> list[GuestRef]:
     """Return the guests that the caller may see, by VMID. Raises SlipwayError."""
     rights, caller = read_rights(), current_caller()
-    guests = map(_make_reference, call_as_reader(list_guest_numbers, Request()))
+    numbered = call_as_reader(list_guest_numbers, Request())
+    guests = map(_make_reference, numbered)
     return [x for x in guests if rights.role_for_guest(caller, x.key) >= Role.VIEWER]
 
 

@@ -70,7 +70,7 @@ class ClusterSnapshot(cib.Cib):
             has_flag = self.configuration.get("have-quorum") != "0"
             membership = guard.read_membership()
         except (CommandFailed, CommandTimeout):
-            membership = None
+            has_flag, membership = False, None
         if not (membership and membership.quorate and has_flag):
             unknown = "Pacemaker does not answer on this node, so the quorum is unknown"
             raise SlipwayError(
@@ -85,7 +85,9 @@ class ClusterSnapshot(cib.Cib):
         This node has then joined. False proves nothing; `view` decides that at a higher cost.
         """
         try:
-            ring = guard.parse_prepared_ring(self.configuration)
+            root = self.configuration
+            # After a restart, Pacemaker loads the saved CIB without its dc-uuid.
+            ring = guard.parse_prepared_ring(root) if root.get("dc-uuid") else None
             return ring is not None and guard.read_membership() == guard.Membership(ring, True)
         except (CommandFailed, CommandTimeout):
             return False

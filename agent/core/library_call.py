@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Self
@@ -24,7 +23,7 @@ class LibraryCall(tuple[str, ...]):
 
     def __new__(cls, argv: Sequence[str | Path], function: Callable[[], str | None]) -> Self:
         """Use the result wherever a whole command line is accepted. Its words lack the function."""
-        made = super().__new__(cls, map(os.fspath, argv))
+        made = super().__new__(cls, map(str, argv))
         made.function = function
         return made
 

@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Annotated, Any, Concatenate, Generic, TypeVar, get_type_hints
+from typing import Annotated, Any, Generic, TypeVar, get_type_hints
 
 from pydantic import BaseModel, PlainSerializer, SecretStr, TypeAdapter, ValidationError
 
@@ -106,6 +106,7 @@ def call_after_operation(function: Callable[[], object]) -> bool:
 
 RequestT = TypeVar("RequestT", bound=Request)
 ResultT = TypeVar("ResultT")
+_Function = Callable[[RequestT], ResultT] | Callable[[RequestT, Any], ResultT]
 
 
 @dataclass(frozen=True)
@@ -123,7 +124,7 @@ class Operation(Generic[RequestT, ResultT]):
     """
 
     name: str
-    function: Callable[Concatenate[RequestT, ...], ResultT]
+    function: Callable[..., ResultT]
     role: Role
     changes: bool
     task: bool
@@ -196,12 +197,10 @@ def operation(
     task: bool = False,
     locate: Callable[[Any], str] | None = None,
     scope: Scope | None = None,
-) -> Callable[[Callable[Concatenate[RequestT, ...], ResultT]], Operation[RequestT, ResultT]]:
+) -> Callable[[_Function[RequestT, ResultT]], Operation[RequestT, ResultT]]:
     """Register a function as an operation. The arguments are the attributes of Operation."""
 
-    def register(
-        function: Callable[Concatenate[RequestT, ...], ResultT],
-    ) -> Operation[RequestT, ResultT]:
+    def register(function: _Function[RequestT, ResultT]) -> Operation[RequestT, ResultT]:
         if name in _registry:
             raise ValueError(f"the operation {name} is registered twice")
         made = _registry[name] = Operation(name, function, role, changes, task, locate, scope)

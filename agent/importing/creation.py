@@ -94,7 +94,7 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
         commands = list(source.plan_disks(disks))
         if has_uefi_or_tpm_state(definition):
             commands.append(firmware.plan_write_state(definition, source.read_state))
-        *define, publish = plan_new_definition(definition)
+        *define, publish = plan_new_definition(definition, ClusterSnapshot())
         autostart = [Command((*VIRSH, "autostart", vm.uuid))] if vm.start_at_boot else []
         with creating(
             "vm", vm.name, None, ClusterSnapshot(), dry_run=dry_run, settings=prepare_firewall(vm)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from agent.cluster.names import local_node_name
 from agent.cluster.paths import COPIES
+from agent.guest_model.lxc.model import LXC_DIR
 from agent.ownership import query
 from agent.ownership.keys import (
     CLAIMS,
@@ -51,7 +52,7 @@ def select_keys_of_files(paths: Iterable[Path]) -> set[str] | None:
         if path.parent == query.LIBVIRT_DEFINITIONS_DIR:
             # libvirt also keeps temporary files and directories here.
             keys |= {make_guest_key("vm", path.stem)} if path.suffix == ".xml" else set()
-        elif path.parent == query.LXC:
+        elif path.parent == LXC_DIR:
             keys.add(make_guest_key("container", path.name))
         elif path.parent == COPIES and path.suffix in SUFFIXES.values():
             keys.add(path.stem)

@@ -19,7 +19,6 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import (
     JOIN_SECONDS,
     has_controller_joined,
-    parse_prepared_ring,
     read_membership,
 )
 from agent.cluster.snapshot import ClusterSnapshot
@@ -262,14 +261,13 @@ def _read_current_records(
     """
     has_joined = partial(has_controller_joined, own)
     try:
+        # Corosync has quorum seconds before Pacemaker replaces the CIB that this node had saved, in
+        # which a guest may still be its own.
+        if cluster.is_of_this_membership():
+            return cluster.texts()
         membership = read_membership()
         if not (membership and membership.quorate):
             return None
-        # Corosync has quorum seconds before Pacemaker replaces the CIB that this node had saved, in
-        # which a guest may still be its own. Pacemaker loads that CIB without its dc-uuid.
-        root = cluster.configuration
-        if root.get("dc-uuid") and parse_prepared_ring(root) == membership.ring:
-            return cluster.texts()
         is_current = has_joined()
         cluster.refresh()
         # Pacemaker's own starts must not wait for a join, which waits for them.

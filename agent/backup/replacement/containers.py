@@ -137,7 +137,7 @@ def _plan_delete(container: Container, doomed: Collection[DiskState]) -> Iterato
 def _replicate(name: str) -> None:
     """Until then, no other node has the new disks."""
     try:
-        jobs.replicate_guest(name)
+        jobs.replicate_guest(name, ClusterSnapshot())
     except SlipwayError as error:
         warn(f"{name} cannot fail over until it has been replicated: {error}")
     warn(f"the other nodes keep their replicas of the former disks of {name}; see: zfs list")

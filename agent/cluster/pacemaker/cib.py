@@ -56,11 +56,13 @@ def read_configuration(known: ElementTree.Element | None = None) -> ElementTree.
     Pacemaker saves has the live CIB's version, the configuration is therefore taken from there.
     """
     whole = read_root()
-    for candidate in (lambda: known, read_saved):
-        if (found := candidate()) is not None and parse_version(found) == parse_version(whole):
-            whole.extend(found.iterfind("configuration"))
-            return whole
-    whole.append(read_section("configuration"))
+    version = parse_version(whole)
+    if known is None or parse_version(known) != version:
+        known = read_saved()
+    if known is not None and parse_version(known) == version:
+        whole.extend(known.iterfind("configuration"))
+    else:
+        whole.append(read_section("configuration"))
     return whole
 
 
