@@ -67,7 +67,9 @@ class ClusterSnapshot(cib.Cib):
     def require_quorum(self) -> None:
         """Raise SlipwayError unless both Corosync and Pacemaker report quorum."""
         try:
-            has_flag = self.configuration.get("have-quorum") != "0"
+            # Without a dc-uuid, this is still the CIB from before a restart, with its old owners.
+            root = self.configuration
+            has_flag = bool(root.get("dc-uuid")) and root.get("have-quorum") != "0"
             membership = guard.read_membership()
         except (CommandFailed, CommandTimeout):
             has_flag, membership = False, None

@@ -88,9 +88,17 @@ def test_the_guard_asks_the_cib_again_only_in_another_membership(cib, queries, m
 )
 def test_quorum_needs_both_corosync_and_pacemaker(cib, monkeypatch, flag, membership, reason):
     monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(5, quorate=True))
+    process.run(["cibadmin", "--modify", "--xml-text", '<cib dc-uuid="1"/>'])
     ClusterSnapshot().require_quorum()
     process.run(["cibadmin", "--modify", "--xml-text", f'<cib have-quorum="{flag}"/>'])
     monkeypatch.setattr(guard, "read_membership", lambda: membership)
     with pytest.raises(SlipwayError, match=reason) as raised:
         ClusterSnapshot().require_quorum()
     assert raised.value.code == ErrorCode.NO_QUORUM
+
+
+def test_the_flag_that_a_node_saved_before_its_restart_is_no_quorum(cib, monkeypatch):
+    monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(5, quorate=True))
+    process.run(["cibadmin", "--modify", "--xml-text", '<cib have-quorum="1"/>'])
+    with pytest.raises(SlipwayError, match="no cluster with quorum"):
+        ClusterSnapshot().require_quorum()

@@ -164,7 +164,7 @@ class Years(World):
             case "cibadmin", "--query", "--no-children", *_:
                 return "<cib have-quorum='1'/>"
             case "cibadmin", "--query", "--xpath", "/cib", "--no-children":
-                return f"<cib have-quorum='1' epoch='{next(self.epochs)}'/>"
+                return f"<cib have-quorum='1' dc-uuid='1' epoch='{next(self.epochs)}'/>"
             case "cibadmin", "--query", "--scope", "configuration":
                 properties = Element("crm_config")
                 for name, text in self.cib.texts().items():

@@ -12,6 +12,7 @@ from agent.cluster.pacemaker.cib import parse_version
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
+from agent.core.process import run
 from agent.core.wait import Backoff
 from agent.ha import lock
 from agent.ha.plan import HaCandidate, HaClusterState, plan_ha_add
@@ -24,6 +25,7 @@ WEB = HaCandidate("vm-web", OwnershipClaim("node1", ("1" * 64,)), defined=False)
 
 @pytest.fixture(autouse=True)
 def member(cib, monkeypatch, tmp_path):
+    run(["cibadmin", "--modify", "--xml-text", '<cib dc-uuid="1"/>'])
     monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(0, quorate=True))
     monkeypatch.setattr(membership_lock, "FILE", tmp_path / "node1.lock")
     for name, value in {

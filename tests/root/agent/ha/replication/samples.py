@@ -21,7 +21,8 @@ from tests.unit.agent.own_node import PROGRAMS, install, own_folders, stand_in
 HERE, THERE = Path("/etc/zfs/node1/tank"), Path("/etc/zfs/node2/tank")
 GUARD = Path("/etc/slipway/guard")
 READ_CONFIGURATION = "agent.cluster.pacemaker.cib.read_configuration"
-EMPTY = "<cib><configuration><crm_config/><resources/><constraints/></configuration></cib>"
+EMPTY = """<cib dc-uuid="1">
+<configuration><crm_config/><resources/><constraints/></configuration></cib>"""
 SETTINGS = """fqdn = "node1.example.org"
 [storage]
 kind = "zfs"
