@@ -110,10 +110,14 @@ def add_ha_guest(request: AddGuestRequest, cluster: ClusterSnapshot) -> Plan:
     def add(is_conditional: bool) -> Plan:
         records = cluster.texts()
         publish((make_guest_key(kind, request.guest) for kind in SUFFIXES), cluster)
+        if cluster.texts() != records:
+            # The placement takes the guest's node from the configuration, which lacks this write.
+            cluster.refresh()
+            records = cluster.texts()
         key, commands = _plan_addition(request, is_conditional, cluster)
         handover.send_firmware_to_members(key, cluster)
         if is_conditional and cluster.texts() != records:
-            # These writes have changed the version.
+            # This write has changed the version.
             cluster.refresh()
             key, commands = _plan_addition(request, is_conditional, cluster)
         return apply_plan(commands, undo=True)

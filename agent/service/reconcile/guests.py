@@ -75,7 +75,7 @@ def update_guests(changed: Collection[Path]) -> list[str]:
     if keys or replicates or maintains:
         synchronize(keys, cluster)
     if replicates:
-        reconcile_replication(cluster)
+        reconcile_replication()
     if maintains:
         _start_maintenance(cluster)
     # Every node records its RAM when the cluster gets its first HA-managed guest.
@@ -90,7 +90,7 @@ def update_guests(changed: Collection[Path]) -> list[str]:
 
 def apply_guest_records(cluster: ClusterSnapshot) -> None:
     """Bring replication, maintenance and upgrades into line with the records."""
-    reconcile_replication(cluster)
+    reconcile_replication()
     disaster_recovery.sync_encryption_certificate(cluster.texts())
     _start_maintenance(cluster)
     _record_needs(cluster)
