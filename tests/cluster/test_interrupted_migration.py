@@ -4,6 +4,7 @@ from itertools import permutations
 
 import pytest
 
+from agent.cluster.network.libvirt import member_uri
 from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from tests.cluster.ceph_steps import sh, wait
 from tests.cluster.laboratory import wait_online
@@ -75,7 +76,10 @@ def test_a_target_that_could_not_save_the_definition_forgets_the_vm(members):
 
 def test_a_vm_that_was_deleted_on_the_target_does_not_return(members):
     first, second, _ = members
-    cut_power_in(first, "migrate db node2", "virsh undefine", ":")
+    # This is the only program between the transfer of the claim and the source's undefining.
+    sh(first, "virsh autostart db")
+    trap = f"virsh --connect {member_uri(second.name)} autostart"
+    cut_power_in(first, "migrate db node2", trap, "/usr/bin/virsh autostart --disable db")
     wait(second, "slipway vm delete db --yes >&2")
     boot(first, members)
     assert list_defined(members) == ["", "", ""]

@@ -11,7 +11,7 @@ from tests.cluster.members import running, start_hosts, wait_for_owner
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 SMALL = "--no-kvm --memory 128M --cores 1 --disk 200M --storage small --node node1"
 # The answer of a member that runs 0.4.0.
-ASK_AS_BEFORE = """from agent.ha.transfers.room import _ask_earlier_release as ask
+ASK_AS_BEFORE = """from agent.ha.transfers.room import _ask_previous_release as ask
 print(ask("node2", "small").free)"""
 
 

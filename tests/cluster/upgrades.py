@@ -105,8 +105,12 @@ def copy_packages(node: Node) -> None:
     upper = node.folder / "upper"
     changed = [name for name in PACKAGE_FOLDERS if (upper / name).exists()]
     run(["cp", "--archive", "--parents", *changed, node.folder / "old"], cwd=upper)
-    # From its next boot on, the node tells the members that it can roll back.
+    # The new release's service tells the members that the node can roll back. The package starts
+    # it before the reboot, when the last node of an upgrade would otherwise close the old ports.
     (node.root / MARKER_RULE).write_text(f"f {ROLLBACK_SNAPSHOT_MARKER} 0600 - - - 0\n")
+    drop_in = node.root / "etc/systemd/system/slipway-api.service.d/old-system.conf"
+    drop_in.parent.mkdir(exist_ok=True)
+    drop_in.write_text(f"[Service]\nExecStartPre=-systemd-tmpfiles --create /{MARKER_RULE}\n")
 
 
 def roll_back(node: Node) -> None:
