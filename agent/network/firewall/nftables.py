@@ -66,6 +66,7 @@ def render_node_table(settings: FirewallConfig, node: str, members: Sequence[str
         members=_by_family(members),
         corosync=ports.COROSYNC,
         cluster_ports=_format_set(CLUSTER_PORTS),
+        previous_ports=_format_set(ports.RESERVED["tcp", "the previous release"]),
         ceph_mark=ports.CEPH_MARK,
         ntp=ports.NTP,
         networks_group=GROUP,

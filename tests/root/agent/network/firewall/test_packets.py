@@ -73,6 +73,10 @@ def test_no_rule_blocks_the_clusters_own_traffic(stations):
         sender.sendto(b"x", (node.address(), port))
         assert listener.recv(1) == b"x"
     other.connect(node, ports.ENROLMENT)
+    # A member with the previous release fetches the upgrade and sends firmware state here.
+    for port in (ports.TEMPLATES, ports.OVERVIEW, ports.CSYNC2):
+        member.connect(node, port)
+        assert other.is_blocked(node, port)
     assert other.is_blocked(node, 22) and member.is_blocked(node, ports.WEB)
 
 
