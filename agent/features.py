@@ -5,6 +5,7 @@ OPERATIONS = (
     "agent.access.changes",
     "agent.access.known_accounts",
     "agent.access.operations",
+    "agent.access.sign_in.coverage",
     "agent.access.sign_in.operations",
     "agent.access.sign_in.second_factors.operations",
     "agent.api.authentication.operations",

@@ -38,9 +38,26 @@ def add_parser(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
+        "replace",
+        "replace an account's TOTP secret",
+        "Replace the TOTP secret and the recovery codes of an account on all members in one step, "
+        "and show the new ones once.",
+        "slipway sign-in replace anna",
+    )
+    parser.add_argument("user", metavar="USER", help="name of the account")
+    set_handler(
+        parser,
+        replace_totp_secret,
+        question="Replace the TOTP secret and the recovery codes of {user}?",
+        report="Replaced the TOTP secret of {user}.",
+    )
+
+    parser = add_command(
+        actions,
         "delete",
         "delete an account's TOTP secret",
-        "Delete the TOTP secret and the recovery codes of an account on all members.",
+        "Delete the TOTP secret and the recovery codes of an account on all members. This is "
+        "refused if no administrator could then log in to a member remotely.",
         "slipway sign-in delete anna",
     )
     parser.add_argument("user", metavar="USER", help="name of the account")
@@ -91,7 +108,16 @@ def add_parser(commands: Subcommands) -> None:
 def enrol_totp(options: argparse.Namespace) -> int:
     """Create a TOTP secret, and print it with its recovery codes."""
     request = operations.AccountRequest(user=options.user)
-    secret = call_operation(options, operations.enrol_account, request)
+    return _print_secret(call_operation(options, operations.enrol_account, request))
+
+
+def replace_totp_secret(options: argparse.Namespace) -> int:
+    """Replace a TOTP secret, and print the new one with its recovery codes."""
+    request = operations.AccountRequest(user=options.user)
+    return _print_secret(call_operation(options, operations.replace_account, request))
+
+
+def _print_secret(secret: operations.NewSecondFactor) -> int:
     print(secret.qr_code)
     print(secret.uri)
     print("\nRecovery codes, each valid once:", *secret.codes, sep="\n  ")

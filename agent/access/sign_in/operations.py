@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from pydantic import Field
 
 from agent.access.known_accounts import is_known, spell_user
+from agent.access.sign_in import coverage
 from agent.access.sign_in.second_factors import files
 from agent.access.sign_in.second_factors import operations as members
 from agent.access.sign_in.second_factors.model import (
@@ -81,6 +82,7 @@ class SecondFactorList(LenientModel):
 
 # This must never become a task, because a task's result is stored and viewers can read it.
 @operation("sign-in.enrol", role=Role.ADMINISTRATOR, changes=True)
+@coverage.reporting_lost_logins()
 def enrol_account(request: AccountRequest) -> NewSecondFactor:
     """Create a TOTP secret for all members, or for this node alone if that is not possible."""
     user, node = spell_user(request.user), local_node_name()
@@ -97,16 +99,10 @@ def enrol_account(request: AccountRequest) -> NewSecondFactor:
         if (shared or before is not None) and not (is_others and (is_copy or before is None)):
             raise SlipwayError(
                 f"{user} has a second factor",
-                hint=f"Remove it first: slipway sign-in delete {user}",
+                hint=f"To get a new one, run: slipway sign-in replace {user}",
                 code=ErrorCode.CONFLICT,
             )
-        conf = corosync_conf.read_corosync_conf() if cluster and not shared else None
-        label = conf.cluster_name if conf else config.load().fqdn
-        files.locate_folder().mkdir(mode=0o700, parents=True, exist_ok=True)
-        with TemporaryDirectory(prefix=".", dir=files.locate_folder()) as staged:
-            secret = second_factor.enrol_user(user, label, Path(staged))
-            qr_code = second_factor.render_qr_code(secret.uri)
-            files.replace_secret(user, before, Path(staged, user).read_text())
+        secret = _write_new_secret(user, before, is_shared=bool(cluster and not shared))
         # The secret is in force now, so nothing may keep it from being shown.
         is_published = cluster and not shared and _try_to_publish(cluster, user)
     if is_published:
@@ -115,10 +111,43 @@ def enrol_account(request: AccountRequest) -> NewSecondFactor:
         warn(f"{user} now has a separate second factor on {node}; other members keep theirs")
     elif store.find_cluster():
         warn(f"only {node} has this second factor; with quorum, run: slipway sign-in share {user}")
+    return secret
+
+
+# Like an enrolment, this must never become a task.
+@operation("sign-in.replace", role=Role.ADMINISTRATOR, changes=True)
+@coverage.reporting_lost_logins()
+def replace_account(request: AccountRequest) -> NewSecondFactor:
+    """Replace an account's secrets on all members. Each keeps its own until it has the new one."""
+    user, node = spell_user(request.user), local_node_name()
+    with files.lock_secrets():
+        cluster = _catch_up()
+        secrets = files.read_secrets()
+        if user not in secrets and not _may_be_enrolled_elsewhere(user):
+            raise _not_enrolled_error(user, "any member")
+        files.remember_used_codes(secrets)
+        secret = _write_new_secret(user, secrets.get(user), is_shared=bool(cluster))
+        is_published = cluster and _try_to_supersede(cluster, user)
+    if is_published:
+        _notify_members()
+    elif store.find_cluster():
+        warn(f"only the secret on {node} was replaced; repeat the command with quorum")
+    return secret
+
+
+def _write_new_secret(user: str, before: str | None, *, is_shared: bool) -> NewSecondFactor:
+    conf = corosync_conf.read_corosync_conf() if is_shared else None
+    label = conf.cluster_name if conf else config.load().fqdn
+    files.locate_folder().mkdir(mode=0o700, parents=True, exist_ok=True)
+    with TemporaryDirectory(prefix=".", dir=files.locate_folder()) as staged:
+        secret = second_factor.enrol_user(user, label, Path(staged))
+        qr_code = second_factor.render_qr_code(secret.uri)
+        files.replace_secret(user, before, Path(staged, user).read_text())
     return NewSecondFactor(uri=secret.uri, qr_code=qr_code, codes=secret.codes)
 
 
 @operation("sign-in.share", role=Role.ADMINISTRATOR, changes=True)
+@coverage.reporting_lost_logins()
 def share_account(request: AccountRequest) -> None:
     """Give this node's secret of an account to all members that have none for it."""
     user = spell_user(request.user)
@@ -133,6 +162,7 @@ def share_account(request: AccountRequest) -> None:
 
 
 @operation("sign-in.restore", role=Role.ROOT, changes=True)
+@coverage.reporting_lost_logins()
 def restore_accounts(request: RestoreRequest) -> tuple[str, ...]:
     """Give all members the saved secrets of accounts that have none, and return those accounts.
 
@@ -196,6 +226,7 @@ def unenrol_account(request: AccountRequest) -> None:
         # A secret that was enrolled while the directory was down has the name as it was typed.
         user = request.user if request.user in secrets else spell_user(request.user)
         cluster = _catch_up()
+        coverage.check_no_lockout(user, coverage.list_nodes() if cluster else [node])
         if cluster is None:
             second_factor.delete_second_factor(user, files.locate_folder())
             with suppress(OSError):
@@ -246,6 +277,19 @@ def _catch_up() -> store.Cluster | None:
 def _try_to_publish(cluster: store.Cluster, user: str) -> bool:
     try:
         members.publish_secret(cluster.store, user)
+    except (SlipwayError, OSError) as error:
+        warn(str(error))
+        return False
+    return True
+
+
+def _try_to_supersede(cluster: store.Cluster, user: str) -> bool:
+    """One record both removes all earlier secrets and names their successor."""
+    try:
+        node, shared = local_node_name(), take_fingerprints(files.read_secrets()[user])
+        removal = Removal(id=uuid.uuid4().hex, members=tuple(members.list_other_members()))
+        account = Account(user=user, node=node, shared=shared, removal=removal)
+        find_record(user).write(cluster.store, account)
     except (SlipwayError, OSError) as error:
         warn(str(error))
         return False

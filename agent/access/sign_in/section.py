@@ -4,32 +4,29 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from agent.access.sign_in import coverage
 from agent.access.sign_in.apply import apply_settings
-from agent.access.sign_in.enrolment import list_unenrolled
 from agent.access.sign_in.model import ClusterSignIn
 from agent.access.sign_in.plan import merge_settings
 from agent.access.sign_in.query import read_own_settings
-from agent.cluster.names import local_node_name
 from agent.configuration import Section
 from agent.configuration.store import list_member_names
 from agent.core.errors import SlipwayError
-from agent.core.progress import warn
+from agent.core.operation import IS_DRY_RUN
 
 
 def _apply(value: ClusterSignIn, node: str) -> list[str]:
     return apply_settings(value.for_node(node))
 
 
-def _warn_of_unenrolled(old: ClusterSignIn, new: ClusterSignIn) -> None:
-    node = local_node_name()
-    if (old.for_node(node).second_factor, new.for_node(node).second_factor) == ("none", "totp"):
-        with suppress(OSError):
-            if users := list_unenrolled():
-                warn(
-                    f"these accounts of {node} have no TOTP secret, and lose their password login "
-                    f"over SSH, in the web UI and in the API: {', '.join(users)}. "
-                    "Run: slipway sign-in enrol USER"
-                )
+def _announce_totp(old: ClusterSignIn, new: ClusterSignIn) -> None:
+    """Only the preview says it, which precedes each change, so that the user can still decline."""
+
+    def gets_totp(node: str) -> bool:
+        return old.for_node(node).second_factor != new.for_node(node).second_factor == "totp"
+
+    if IS_DRY_RUN.get():
+        coverage.announce_totp(list(filter(gets_totp, coverage.list_nodes())))
 
 
 def _take_over(value: ClusterSignIn, node: str) -> ClusterSignIn:
@@ -47,6 +44,6 @@ SECTION = Section(
     type=ClusterSignIn,
     default=ClusterSignIn(),
     apply=_apply,
-    check=_warn_of_unenrolled,
+    check=_announce_totp,
     take_over=_take_over,
 )

@@ -73,7 +73,7 @@ def _list_secrets(texts: Mapping[str, str], qdevice: str) -> Iterator[SharedSecr
     for each in ACCOUNTS.read_all(texts).values():
         if each.shared:
             user = shlex.quote(each.user)
-            todo = f"slipway sign-in delete {user}, and slipway sign-in enrol {user}"
+            todo = f"slipway sign-in replace {user}"
             yield each.shared.secret, f"the TOTP secret of {each.user}", todo
     for name in registry.CONFIGURATION_SECTIONS.list_keys(texts):
         with suppress(UnreadableSectionError):

@@ -83,7 +83,7 @@ def fetch_secret(user: str, secret: str) -> str:
             return router.call(send_secret, SecretRequest(user=user, secret=secret), node)
     raise TransientError(
         f"no member that responds has the second factor of {user}",
-        hint=f"Start the other members, or run: slipway sign-in delete {user}",
+        hint=f"Start the other members, or run: slipway sign-in replace {user}",
     )
 
 
@@ -108,7 +108,7 @@ def publish_secret(records: RecordStore, user: str) -> None:
     """Make this node's secret the cluster's. Raises SlipwayError if the cluster has another."""
     text = files.read_secrets()[user]
     if not is_intact(text):
-        hint = f"Run `slipway sign-in delete {user}`, and enrol the account again."
+        hint = f"Run: slipway sign-in replace {user}"
         raise SlipwayError(f"the second factor of {user} on this node is damaged", hint=hint)
     own = take_fingerprints(text)
 
@@ -116,7 +116,7 @@ def publish_secret(records: RecordStore, user: str) -> None:
         if current and current.shared and current.shared.secret != own.secret:
             raise SlipwayError(
                 f"the cluster already has another second factor for {user}",
-                hint=f"To delete both, run: slipway sign-in delete {user}",
+                hint=f"To replace both, run: slipway sign-in replace {user}",
                 code=ErrorCode.CONFLICT,
             )
         shared = own.without_used(current.shared if current else None)

@@ -37,7 +37,7 @@ def test_secrets_are_listed_until_they_are_rotated(tmp_path):
         record_known_secrets(node, store, "")
     signer, other = list_alerts()
     assert "renew-authority" in signer.todo and "renew-authority" not in other.todo
-    for command in ("forget node4", "ceph rotate-keys", "sign-in enrol anna", "storage set nas"):
+    for command in ("forget node4", "ceph rotate-keys", "sign-in replace anna", "storage set nas"):
         assert command in other.todo
     set_secrets("2")
     assert [x.what.partition(" has ")[2] for x in list_alerts()] == [

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.access.sign_in import apply, operations, plan, query
+from agent.access.sign_in import apply, coverage, operations, plan, query
 from agent.access.sign_in.second_factors import operations as member_operations
 from agent.cluster.pacemaker import corosync_conf
 from agent.configuration import store as member_names
@@ -80,6 +80,6 @@ def nodes(members, monkeypatch):
     monkeypatch.setattr(corosync_conf, "read_corosync_conf", read_conf)
     monkeypatch.setattr(router, "call", partial(call, members))
     monkeypatch.setattr(router, "call_in_parallel", partial(call_all, members))
-    for module in (operations, member_operations, member_names):
+    for module in (coverage, operations, member_operations, member_names):
         monkeypatch.setattr(module, "local_node_name", lambda: members.name)
     return members

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.access.sign_in import apply, operations, plan, query, section
+from agent.access.sign_in import apply, operations, plan, query
 from agent.access.sign_in.apply import require_enrolment
 from agent.access.sign_in.model import ClusterSignIn, SignIn
 from agent.access.sign_in.section import SECTION
@@ -203,13 +203,11 @@ WAYS_IN = {
 def test_a_secret_is_required_once_an_administrator_can_log_in(
     nodes, way_in, tmp_path, monkeypatch
 ):
-    warnings, shadow = [], tmp_path / "shadow"
+    shadow = tmp_path / "shadow"
     shadow.write_text("root:$6$a:1::::::\nnobody:$6$b:1::::::\ndaemon:*:1::::::\n")
     monkeypatch.setattr(local_accounts, "SHADOW", shadow)
-    monkeypatch.setattr(section, "warn", warnings.append)
     require_enrolment()
     assert configure(SignIn(second_factor="totp")) == ()
-    assert ": nobody, root. Run" in warnings[0]
     operations.enrol_account(operations.AccountRequest(user="nobody"))
     with pytest.raises(TransientError, match="^root can log in without"):
         require_enrolment()
