@@ -61,11 +61,13 @@ def _note_accounts(before: Memory, noted: Set[str], node: str) -> Memory:
     changed = _read_change_time(local_accounts.SHADOW)
     states = {name: _describe_state(each, now) for name, each in accounts.items()}
     events = dict(_compare(before.accounts, states)) | dict.fromkeys(noted, WAS_DELETED)
+    earlier = {user: each.deleted for user, each in before.withdrawals.items()}
     new = {
         user: Withdrawal(
             user=user,
             time=now if event == EXPIRED else changed,
             reason=f"the account {event} on {node}",
+            deleted=changed if event == WAS_DELETED else earlier.get(user, 0),
         )
         for user, event in events.items()
     }

@@ -13,11 +13,16 @@ MAX_LOGIN_SECONDS = 24 * 3600
 
 
 class Withdrawal(LenientModel):
-    """The account's logins and tokens from before `time` are no longer valid."""
+    """The account's logins and tokens from before `time` are no longer valid.
+
+    Attributes:
+        deleted: When an account of this name was last deleted, or 0. Later withdrawals keep it.
+    """
 
     user: str
     time: float
     reason: str
+    deleted: float = 0
 
 
 class AccountState(LenientModel):
@@ -59,6 +64,9 @@ def find_record(user: str) -> Record[Withdrawal]:
 
 
 def select_latest(*found: Withdrawal | None) -> Withdrawal | None:
-    """Return the latest of the withdrawals that exist."""
+    """Return the latest of the withdrawals that exist, with the latest deletion of any."""
     existing = [each for each in found if each]
-    return max(existing, key=lambda each: each.time) if existing else None
+    if not existing:
+        return None
+    latest = max(existing, key=lambda each: each.time)
+    return latest.model_copy(update={"deleted": max(each.deleted for each in existing)})

@@ -6,6 +6,7 @@ import logging
 import time
 from dataclasses import dataclass, replace
 
+from agent.access.sign_in.enrolment import lacks_required_secret
 from agent.api.authentication import accounts, challenges, pam, tickets
 from agent.api.authentication.failure_log import log_failure
 from agent.api.authentication.pam import Verdict
@@ -50,6 +51,9 @@ def log_in(
     if not challenge and (ticket := tickets.verify_ticket(password, now)) and ticket.user == user:
         if reason := _find_obstacle(user, pam.check_account(user, address)):
             raise _reject(subject, address, f"the ticket was not renewed: {reason}")
+        # PAM applies this rule only when it checks a password.
+        if lacks_required_secret(user):
+            raise _reject(subject, address, "the ticket was not renewed: no TOTP secret")
         return replace(ticket, issued=int(now))
     with limit_attempt(user, address) as outcome:
         if challenge:

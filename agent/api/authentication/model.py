@@ -48,11 +48,13 @@ class StoredToken(LenientModel):
 
     Attributes:
         enabled: When it was created or last enabled; 0 if only the former is known.
+        created: The exact time of its creation; 0 if only the second is known.
     """
 
     token: Token
     sha256: str
     enabled: float = 0
+    created: float = 0
 
 
 TOKENS = registry.API_TOKENS.with_codec(

@@ -84,7 +84,8 @@ def create_api_token(request: CreateTokenRequest) -> NewToken:
             hint="Revoke unused and expired tokens; see: slipway api token list",
             code=ErrorCode.CONFLICT,
         )
-    stored = StoredToken(token=token, sha256=hash_text(secret), enabled=time.time())
+    now = time.time()
+    stored = StoredToken(token=token, sha256=hash_text(secret), enabled=now, created=now)
     if not find_record(token.user, token.name).create(store, stored):
         raise SlipwayError(
             f"the API token {token.name} of {token.user} already exists",
@@ -123,10 +124,18 @@ def enable_api_token(request: TokenRequest) -> None:
     def enable(stored: StoredToken | None) -> StoredToken:
         if stored is None:
             raise _unknown_token_error(request)
+        if records.is_of_deleted_account(stored):
+            raise SlipwayError(
+                f"the API token {request.name} belongs to an account {request.user} that was "
+                "deleted, and cannot be enabled",
+                hint=f"Create a new token, and run: slipway api token delete {request.name} "
+                f"--user {request.user}",
+                code=ErrorCode.CONFLICT,
+            )
         _check_account(stored.token.user)
         _check_not_outliving_caller(stored.token, "enable")
         sha256 = stored.sha256.removeprefix(RESTORED)
-        return StoredToken(token=stored.token, sha256=sha256, enabled=time.time())
+        return stored.model_copy(update={"sha256": sha256, "enabled": time.time()})
 
     find_record(spell_user(request.user), request.name).update(records.open_store(), enable)
     _notify_members("may reject the token")
@@ -166,7 +175,8 @@ def read_callers_expiry() -> int:
 
 
 def _mark_restored(stored: StoredToken) -> StoredToken:
-    return StoredToken(token=stored.token, sha256=RESTORED + stored.sha256.removeprefix(RESTORED))
+    sha256 = RESTORED + stored.sha256.removeprefix(RESTORED)
+    return StoredToken(token=stored.token, sha256=sha256, created=stored.created)
 
 
 def _check_account(user: str) -> None:

@@ -56,13 +56,20 @@ def find_token(user: str, name: str) -> StoredToken | None:
 
 def explain_withdrawal(user: str, since: float) -> str:
     """Return why access from that time has ended, or "". Raises SlipwayError or OSError."""
-    shared = _read_view().withdrawals.get(user) if is_member() else None
-    latest = select_latest(shared, read_memory().withdrawals.get(user))
+    latest = _find_withdrawal(user)
     return latest.reason if latest and since <= latest.time else ""
+
+
+def is_of_deleted_account(stored: StoredToken) -> bool:
+    """Return whether a token's account was deleted. Raises SlipwayError or OSError."""
+    latest = _find_withdrawal(stored.token.user)
+    return latest is not None and (stored.created or stored.token.created) < latest.deleted
 
 
 def explain_disabled(stored: StoredToken) -> str:
     """Return why a token is disabled, or "". Raises SlipwayError or OSError."""
+    if is_of_deleted_account(stored):
+        return "the account was deleted"
     if stored.sha256.startswith(RESTORED):
         return "it was restored from a backup"
     return explain_withdrawal(stored.token.user, stored.enabled or stored.token.created)
@@ -81,6 +88,11 @@ def copy_live_records() -> None:
     paths.RUNTIME.mkdir(mode=0o700, parents=True, exist_ok=True)
     with file_lock(paths.RUNTIME / "records.lock"):
         write_atomically(paths.RUNTIME / COPY_NAME, json.dumps(open_store().texts()))
+
+
+def _find_withdrawal(user: str) -> Withdrawal | None:
+    shared = _read_view().withdrawals.get(user) if is_member() else None
+    return select_latest(shared, read_memory().withdrawals.get(user))
 
 
 def _read_view() -> _ClusterView:

@@ -10,7 +10,8 @@ import pytest
 
 from agent.__main__ import main
 from agent.access.rights import read_rights
-from agent.access.sign_in.query import locate
+from agent.access.sign_in import plan
+from agent.access.sign_in.query import PAM_AUTH_PATH, locate
 from agent.access.sign_in.second_factors import files as second_factors
 from agent.access.withdrawal import memory, web_sessions
 from agent.access.withdrawal.model import MAX_LOGIN_SECONDS
@@ -104,6 +105,41 @@ def test_a_new_account_of_the_same_name_inherits_nothing(node, create, is_seen_m
     assert main(["acl", "grant", "viewer", "--user", "carl", "--cluster"]) == 0
     reconcile_accounts()
     assert len(read_rights().config.grants) == len(second_factors.read_secrets()) == 2
+
+
+@pytest.mark.parametrize("is_noticed_first", [True, False])
+def test_a_deleted_accounts_token_never_works_again(
+    node, create, is_noticed_first, monkeypatch, tmp_path, capsys
+):
+    reconcile_accounts()
+    token, saved = create("carl"), records.open_store().texts()
+    enable = ["api", "token", "enable", "ci", "--user", "carl"]
+    time.sleep(0.02)
+    run_tools(node, "userdel carl")
+    node.set_shadow("carl")
+    if not is_noticed_first:
+        assert main(enable) == 0
+    reconcile_accounts()
+    new = create("carl", name="new")
+    assert identify_token(new).name == "carl" and "was deleted" in identify_token(token)
+    change(node, "carl", hashed="$6$other$hash")
+    assert main(enable) != 0 and "cannot be enabled" in capsys.readouterr().err
+    monkeypatch.setattr(operations, "read_saved_records", lambda _: saved)
+    assert main(["api", "token", "delete", "ci", "--user", "carl"]) == 0
+    assert main(["api", "token", "restore", str(tmp_path)]) == 0
+    assert main(enable) != 0 and "was deleted" in identify_token(token)
+    assert main(["api", "token", "enable", "new", "--user", "carl"]) == 0
+    assert identify_token(new).name == "carl"
+
+
+def test_a_ticket_is_not_renewed_once_its_account_needs_a_secret(stranger):
+    ticket = log_in(stranger).data["ticket"]
+    write_atomically(locate(PAM_AUTH_PATH), f"auth {plan.TOTP.pam_text}\n")
+    assert log_in(stranger, password=ticket).status == 200
+    write_atomically(locate(PAM_AUTH_PATH), f"auth {plan.ENROLLED_ONLY.pam_text}\n")
+    assert log_in(stranger, password=ticket).status == 401
+    second_factors.replace_secret("anna", None, TOTP)
+    assert log_in(stranger, password=ticket).status == 200
 
 
 @pytest.mark.parametrize(
