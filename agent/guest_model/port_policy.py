@@ -56,12 +56,19 @@ Trunks = Annotated[str, Field(max_length=16384), AfterValidator(normalize_trunks
 TrunksChange = Annotated[
     Trunks | None,
     Restriction("a VLAN trunk"),
-    Option("VLANs that the guest may use with its own tags, such as 10,20-29", "VLANS", empty=NONE),
+    Option(
+        "VLANs that the guest may use with its own tags, such as 10,20-29; any for all",
+        "VLANS",
+        empty=NONE,
+    ),
 ]
 GuardChange = Annotated[
     Guard | None,
     Restriction("an exception from the guard", lambda guard: guard in ("router", "off")),
-    Option("protection of the members; router: it may forward their packets; default: on"),
+    Option(
+        "protection of the members; router: it may forward their packets; off: it may also claim "
+        "their addresses and reach the cluster's ports; default: on"
+    ),
 ]
 
 

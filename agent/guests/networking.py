@@ -17,7 +17,7 @@ from agent.guest_model.lxc import query
 from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.nics import list_nics
 from agent.guest_model.port_policy import list_vlan_ranges
-from agent.guest_model.vlan_tags import split_tag
+from agent.guest_model.vlan_tags import name_tag_network, split_tag
 from agent.guest_model.vm import Vm
 from agent.network.guest_networks.needs import list_network_needs
 from agent.network.guest_networks.section import ensure_tag_network
@@ -82,6 +82,13 @@ def check_trunks(bridge: str, trunks: str) -> None:
             code=ErrorCode.INVALID,
             field="trunks",
         )
+
+
+def check_new_tag(bridge: str, vlan: int, trunks: str) -> None:
+    """Like `check_trunks`, before `provide_vlan` has created anything for this bridge and VLAN."""
+    query.check_bridge(bridge)
+    needs_network = vlan > 1 and not query.is_vlan_aware(bridge)
+    check_trunks(name_tag_network(bridge, vlan) if needs_network else bridge, trunks)
 
 
 def provide_vlan(bridge: str, vlan: int) -> tuple[str, int]:

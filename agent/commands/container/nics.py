@@ -57,8 +57,12 @@ def add_parsers(container_actions: Subcommands) -> None:
 def list_nics(options: argparse.Namespace) -> int:
     """Print the NICs."""
     found = read_details(options).nics
-    rows = ((x.id, x.mac, x.bridge, x.vlan, ",".join(x.addresses) or "dhcp") for x in found)
-    return print_json(found) if options.json else print_table("NIC,MAC,BRIDGE,VLAN,IP", rows)
+    rows = (
+        (x.id, x.mac, x.bridge, x.vlan, ",".join(x.addresses) or "dhcp", x.trunks, x.guard)
+        for x in found
+    )
+    headings = "NIC,MAC,BRIDGE,VLAN,IP,TRUNKS,GUARD"
+    return print_json(found) if options.json else print_table(headings, rows)
 
 
 def add_nic(options: argparse.Namespace) -> int:

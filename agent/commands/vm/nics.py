@@ -62,8 +62,9 @@ def add_parsers(actions: Subcommands) -> None:
 def list_nics(options: argparse.Namespace) -> int:
     """Print the NICs."""
     vm = call_operation(options, operations.read_vm_details, model.VmQuery(name=options.name))
-    rows = ((x.name, x.mac, x.bridge, x.vlan, x.model) for x in vm.nics)
-    return print_json(vm.nics) if options.json else print_table("NIC,MAC,BRIDGE,VLAN,MODEL", rows)
+    rows = ((x.name, x.mac, x.bridge, x.vlan, x.model, x.trunks, x.guard) for x in vm.nics)
+    headings = "NIC,MAC,BRIDGE,VLAN,MODEL,TRUNKS,GUARD"
+    return print_json(vm.nics) if options.json else print_table(headings, rows)
 
 
 def add_nic(options: argparse.Namespace) -> int:

@@ -49,15 +49,23 @@ def renew_nic(nic: ContainerNetwork) -> ContainerNetwork:
 
 def change_nic(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork:
     """Return the NIC with the settings that are given. Raises SlipwayError."""
+    nic = _with_addresses(nic, settings)
+    policy = nic.policy.with_change(settings.trunks, settings.guard, settings.vlan)
     values = settings.model_dump(include={"rate", "mtu"}, exclude_none=True)
     if given := settings.model_dump(include={"bridge", "vlan"}, exclude_none=True):
         bridge, vlan = split_tag(nic.bridge, nic.vlan)
+        networking.check_new_tag(
+            given.get("bridge", bridge), given.get("vlan", vlan), policy.trunks
+        )
         values["bridge"], values["vlan"] = networking.provide_vlan(
             given.get("bridge", bridge), given.get("vlan", vlan)
         )
-    policy = nic.policy.with_change(settings.trunks, settings.guard, settings.vlan)
     nic = replace(nic, name=settings.interface or nic.name, policy=policy, **values)
     networking.check_trunks(nic.bridge, policy.trunks)
+    return nic
+
+
+def _with_addresses(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork:
     if settings.mac is not None:
         nic = replace(nic, mac=settings.mac.lower())
         if not MAC_PATTERN.fullmatch(nic.mac) or not nic.mac.strip("0:"):

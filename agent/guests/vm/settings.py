@@ -29,7 +29,7 @@ from agent.guest_model.nics import (
 )
 from agent.guest_model.vm import Vm
 from agent.guests.images.lookup import find_iso
-from agent.guests.networking import DEFAULT_BRIDGE, check_trunks, provide_vlan
+from agent.guests.networking import DEFAULT_BRIDGE, check_new_tag, check_trunks, provide_vlan
 from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vm.drives import prepare_drives_edit
@@ -135,12 +135,13 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
             code=ErrorCode.CONFLICT,
             field="mac",
         )
+    trunks = before.trunks if settings.trunks is None else settings.trunks
     if settings.bridge or (settings.vlan is not None and before.bridge in list_bridges()):
+        check_new_tag(settings.bridge or before.bridge, vlan, trunks)
         bridge, tag = provide_vlan(settings.bridge or before.bridge, vlan)
         # Further tags that another tool has given the NIC stay, unless its VLAN is set.
         is_kept = settings.vlan is None and tag == read_tag(list_interfaces(vm.root)[name])
         settings = settings.model_copy(update={"bridge": bridge, "vlan": None if is_kept else tag})
-    trunks = before.trunks if settings.trunks is None else settings.trunks
     source = get_attribute(list_interfaces(vm.root)[name], "source", "bridge")
     check_trunks(settings.bridge or source, trunks)
     ovs_bridges = ovs.list_bridges()
