@@ -158,6 +158,9 @@ def test_a_withdrawal_ends_a_session_of_the_web_ui(nodes, change):
         return browser.get(url, verify=False, timeout=120, **options).status_code
 
     node = nodes[2]
+    # The laboratory's nodes otherwise run without it.
+    for verb in ("unmask", "start"):
+        node.run(["systemctl", verb, "systemd-logind.service"])
     if not knows(node, "lena"):
         node.run(["useradd", "--create-home", "--groups", "slipway-viewers", "lena"])
     node.run(["chpasswd"], input=f"lena:{PASSWORD}\n")
