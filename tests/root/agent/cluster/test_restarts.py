@@ -33,6 +33,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Daemons
         monkeypatch.setattr(process, "execute", made)
         monkeypatch.setattr(sbd, "_SYSTEMD", made)
         monkeypatch.setattr(cib, "read_properties", lambda: made.properties)
+        monkeypatch.setattr(ClusterSnapshot, "properties", property(lambda _: made.properties))
         monkeypatch.setattr(fencing, "find_watchdog", lambda: HARDWARE)
         monkeypatch.setattr(wait, "time", FakeTime())
         monkeypatch.setattr(qdevice, "check_reachable", lambda _: None)

@@ -10,10 +10,9 @@ from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.guest_model.lxc import query
 from agent.guests import operations, power
-from agent.guests.container import driver
 from agent.guests.container import operations as lifecycle
 from agent.guests.container.model import ContainerRequest
-from agent.ownership import owner
+from agent.ownership import owner, start_guard
 from tests.root.agent.guests.disks_in_memory import STORAGES, new_node
 
 pytestmark = pytest.mark.usefixtures("node_in_memory")
@@ -39,7 +38,7 @@ def test_only_an_ha_guest_is_independent_of_its_node(
     monkeypatch.setattr(owner, "locate_guest", lambda *_: "node2")
     monkeypatch.setattr(owner, "is_member_responding", lambda _: responds)
     monkeypatch.setattr(power, "find_ha_resource_id", lambda *_: resource)
-    monkeypatch.setattr(power.crm_mon, "read_pacemaker", lambda: view)
+    monkeypatch.setattr(ClusterSnapshot, "view", view)
     assert operations.stop_guest.locate(operations.StopRequest(name="web")) == expected
 
 
@@ -67,12 +66,12 @@ def test_only_a_guest_without_ha_is_stopped_while_pacemaker_is_down(monkeypatch)
 
 
 def test_a_refused_start_does_not_reach_lxc(monkeypatch):
-    def refuse(kind, name, source):
+    def refuse(kind, name, source, _cluster):
         raise SlipwayError(f"{kind} {name} from {source}")
 
     disks = new_node(STORAGES["zfs"])
     slipway("container create web --template debian")
-    monkeypatch.setattr(driver, "authorize_start", refuse)
+    monkeypatch.setattr(start_guard, "authorize_start", refuse)
     with pytest.raises(SlipwayError, match="container web from /var/lib/lxc/web/config"):
         slipway("container start web")
     assert "web" not in disks.states
@@ -87,7 +86,7 @@ def test_removing_a_replica_is_not_forwarded_to_the_original(monkeypatch):
 
 
 def test_a_name_that_another_member_takes_meanwhile_is_given_up(monkeypatch):
-    def check(name):
+    def check(name, _cluster):
         if name in query.list_containers():
             raise SlipwayError("it already exists on node2")
 

@@ -21,6 +21,7 @@ from agent.node import hypervisor
 from agent.ownership.keys import definition_copy_path
 from agent.storage.images import POOL_PATH
 from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM, list_volumes
+from tests.unit.agent.access.conftest import accounts  # noqa: F401
 from tests.unit.agent.guests.vm.volumes import vms
 
 # This is what proxmox_kvm sends for a VM from a cloud image.

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.pacemaker import corosync_conf, query, sbd
+from agent.cluster.pacemaker import corosync_conf, sbd
 from agent.cluster.pacemaker.corosync_conf import READER
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
@@ -54,13 +54,6 @@ def test_pcs_reads_a_copy_and_what_is_not_understood_is_not_kept(tmp_path: Path)
 def test_how_long_the_members_wait(monkeypatch, value: str, seconds: int) -> None:
     monkeypatch.setattr(ClusterSnapshot, "properties", {"stonith-watchdog-timeout": value})
     assert sbd.read_fencing_timeout(ClusterSnapshot()) == seconds
-
-
-def test_one_look_hears_of_one_moment() -> None:
-    question = ("cat", "/proc/sys/kernel/random/uuid")
-    with query.cached_queries():
-        assert query.is_caching() and query.run_query(*question) == query.run_query(*question)
-    assert not query.is_caching() and query.run_query(*question) != query.run_query(*question)
 
 
 def test_a_file_that_pcsd_is_rewriting_keeps_its_members(tmp_path, monkeypatch):

@@ -254,7 +254,7 @@ def test_a_snapshot_that_cannot_be_published_is_discarded(vm, managed, monkeypat
 
     with monkeypatch.context() as patch:
         patch.setattr(
-            definition, "plan_publish", lambda **_: replace(plan_call(publish), final=True)
+            definition, "plan_publish", lambda *_, **__: replace(plan_call(publish), final=True)
         )
         assert "no quorum" in vm("snapshot web one", 1)
     vm("snapshot web one")
