@@ -19,7 +19,8 @@ from agent.core.file_calls import (
 from agent.core.library_call import LibraryCall
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
-from agent.storage.mounts import choose_call, find_mount, get_mount_name, is_on_local_disk
+from agent.node.vm_calls import call_libvirt
+from agent.storage.mounts import choose_call, find_mount, is_on_local_disk
 from agent.storage.sources import DeviceSource
 from agent.storage.space import Space, measure_folder
 from agent.storage.volumes.images import ImageVolume
@@ -120,12 +121,11 @@ class FileVolume(ImageVolume):
         )
 
     def _plan_refresh(self) -> Iterator[Command]:
-        """A refresh opens every file of the pool, so it is left to those who read libvirt's list.
-
-        Cockpit and migrations do that, but a migration does not refresh a mounted storage.
-        """
-        if get_mount_name(self.folder) and not self.shared:
-            yield from super()._plan_refresh()
+        for step in super()._plan_refresh():
+            call = call_libvirt(
+                step.argv, lambda libvirt: libvirt.storagePoolLookupByName(self.storage).refresh(0)
+            )
+            yield replace(step, argv=self._choose(call))
 
     @property
     def _partial(self) -> Path:
