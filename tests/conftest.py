@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Generator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -56,7 +58,11 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Tests and entry points replace the executor of programs, so it is restored."""
-    with pytest.MonkeyPatch.context() as patched:
+    """Tests and entry points replace the executor of programs and the log levels, so they are
+    restored. A later test's debug messages may hold text that xdist cannot send.
+    """
+    with pytest.MonkeyPatch.context() as patched, ExitStack() as stack:
         patched.setattr(process, "execute", process.execute)
+        for logger in (logging.getLogger(), logging.getLogger("agent")):
+            stack.callback(logger.setLevel, logger.level)
         return (yield)

@@ -18,6 +18,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.caller import Role, current_caller
 from agent.core.errors import SlipwayError
+from agent.guests.numbers.model import NumberedGuest
 from agent.ownership.keys import make_guest_key
 from agent.runtime.dispatch import router
 from tests.unit.agent.api.authentication.conftest import Accounts
@@ -98,11 +99,18 @@ def trial(api, tmp_path, monkeypatch):
     monkeypatch.setattr(paths, "STATE", tmp_path / "tokens")
     monkeypatch.setattr(paths, "RUNTIME", tmp_path / "run")
     monkeypatch.setattr(records, "CLUSTER", ClusterStateDir(tmp_path / "standalone"))
-    existing = [
-        guests.GuestRef(vmid, kind, "other", make_guest_key(kind, "other"), local_node_name())
+    existing = {
+        vmid: NumberedGuest(vmid, make_guest_key(kind, "other"), local_node_name())
         for vmid, kind in ((100, "vm"), (101, "container"))
-    ]
-    monkeypatch.setattr(guests, "_list_all_guests", lambda: existing)
+    }
+
+    def look_up(operation, request, call=guests.call_as_reader):
+        if operation is guests.find_numbered_guest:
+            return existing.get(request.number)
+        is_list = operation is guests.list_guest_numbers
+        return tuple(existing.values()) if is_list else call(operation, request)
+
+    monkeypatch.setattr(guests, "call_as_reader", look_up)
 
     def admit_and_stop(operation, request, caller):
         admitted = admit(operation, request, caller)

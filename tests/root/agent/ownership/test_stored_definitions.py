@@ -11,7 +11,6 @@ import pytest
 
 from agent.cluster.pacemaker.guard import Membership, add_property
 from agent.cluster.paths import SHARED_SECRET
-from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.ownership import limits, query, report, start_guard, sync
@@ -121,16 +120,13 @@ def test_the_total_size_is_limited():
     assert len(fitting) == limits.MAX_TOTAL_BYTES // len(big)
 
 
-def test_a_definition_that_grows_too_large_is_reported_and_outdates_the_copies(shared, monkeypatch):
+def test_a_definition_that_grows_too_large_is_reported_and_outdates_the_copies(shared):
     publish(shared, {KEY: TEXT})
     large = TEXT + random.Random(1).randbytes(limits.MAX_DEFINITION_BYTES).hex()
     claim = publish(shared, {KEY: large})[KEY]
     assert (claim.digests, claim.sealed) == ((hash_definition(large),), "")
     cluster = SimpleNamespace(texts=shared.texts, configuration=Element("cib"))
-    monkeypatch.setattr(report, "ClusterSnapshot", lambda: cluster)
-    (line,) = report.format_definitions_report(
-        report.read_definitions_report("node2", ClusterSnapshot())
-    )
+    (line,) = report.format_definitions_report(report.read_definitions_report("node2", cluster))
     assert "container mail: starts on no other member" in line and "32 KiB" in line
 
 

@@ -175,7 +175,7 @@ def test_a_rule_of_node_affinity_is_a_group(api, cluster):
 def test_the_state_started_retries_a_guest_that_could_start_nowhere(api, cluster, monkeypatch):
     history = '<resource_history id="vm-web" migration-threshold="2" fail-count="1000000"/>'
     status = XML(f"<status><node_history><node>{history}</node></node_history></status>")
-    monkeypatch.setattr("read_crm_mon", lambda: status)
+    monkeypatch.setattr(ClusterSnapshot, "status", status)
     assert api.post(RESOURCES, sid=WEB).data is None
     assert api.put(f"{RESOURCES}/{WEB}", max_restart=3).data is None
     assert "--cleanup" not in str(cluster.commands)

@@ -73,6 +73,7 @@ def test_a_backup_that_restic_has_repaired_is_shown_as_damaged(slipway, options)
     assert list_alerts() == [("danger", "repository/vault/damage")]
     if options:
         with pytest.raises(SlipwayError, match="is damaged"):
-            replacement._find_backup(replacement.ReplaceRequest(guest="mail", target="vault"))
+            request = replacement.ReplaceRequest(guest="mail", target="vault")
+            replacement._find_backup(request, replacement.ClusterSnapshot())
     slipway.repository("repair", "vault", "--delete-damaged")
     assert list_times("vault") == [day(1), day(1)] and list_alerts() == []
