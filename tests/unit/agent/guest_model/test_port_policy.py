@@ -14,21 +14,14 @@ from agent.guest_model.lxc import nics as lxc
 from agent.guest_model.lxc.model import ContainerNetwork
 from agent.guest_model.nics import NicChange, list_nics, with_nic
 from agent.guest_model.port_policy import PortPolicy, without_exceptions
-from agent.guest_model.vm import Vm
 from agent.guests.container import networks
 from agent.guests.container.details import _describe_nic
 from agent.guests.container.model import NicSettings
 from agent.guests.vm.live import plan_live_changes
+from tests.unit.agent.guest_model.older_guests import UUID, older_vm
 
-UUID = "00000000-0000-4000-8000-000000000001"
-NIC = "<interface type='bridge'><mac address='52:54:00:00:00:0{}'/><source bridge='vmbr0'/>{}"
 TAG, TRUNK = "<vlan><tag id='20'/></vlan>", "<vlan trunk='yes'><tag id='20'/></vlan>"
 CLOSED = ("", "on")
-
-
-def older_vm(*vlans):
-    nics = "".join(f"{NIC.format(*each)}</interface>" for each in enumerate(vlans))
-    return Vm(f"<domain><name>web</name><uuid>{UUID}</uuid><os/><devices>{nics}</devices></domain>")
 
 
 def show(vm):

@@ -18,7 +18,7 @@ from agent.guests.container import model as container_model
 from agent.guests.container import networks
 from agent.guests.container.details import _describe_nic
 from agent.guests.vm import model, settings
-from tests.unit.agent.guest_model.test_port_policy import older_vm
+from tests.unit.agent.guest_model.older_guests import older_vm
 
 POLICY = PortPolicy(trunks="10,20", guard="router")
 VM = with_nic(older_vm(""), "net0", NicChange(**dict(POLICY)))

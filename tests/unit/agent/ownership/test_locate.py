@@ -33,9 +33,10 @@ def cluster(monkeypatch):
     monkeypatch.setattr(owner.local_daemons, "is_cluster_configured", lambda: True)
     monkeypatch.setattr(owner, "local_node_name", lambda: "node1")
     monkeypatch.setattr(owner, "list_members", lambda: {"node1", "node2", "node3"})
-    monkeypatch.setattr(owner.Cib, "texts", read_texts)
-    monkeypatch.setattr(owner, "read_section", lambda _: ElementTree.fromstring(RESOURCES))
-    monkeypatch.setattr(owner.crm_mon, "read_resources", lambda: state.resources)
+    monkeypatch.setattr(ClusterSnapshot, "texts", read_texts)
+    monkeypatch.setattr(ClusterSnapshot, "get_section", lambda *_: ElementTree.XML(RESOURCES))
+    monkeypatch.setattr(ClusterSnapshot, "status", None)
+    monkeypatch.setattr(owner.crm_mon, "parse_resources", lambda _: state.resources)
     monkeypatch.setattr(owner, "list_local_keys", lambda _: state.defined["node1"])
     monkeypatch.setattr(owner.router, "call", call)
     return state

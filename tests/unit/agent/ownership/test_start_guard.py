@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.guard import Membership
 from agent.core import hints
 from agent.core.errors import CommandFailed, SlipwayError
@@ -94,7 +95,8 @@ class Down(Memory):
 def refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """This member has quorum. Gives where it notes what could not start."""
     monkeypatch.setattr(start_guard.local_daemons, "is_cluster_configured", lambda: True)
-    monkeypatch.setattr(start_guard, "read_membership", lambda: Membership(5, quorate=True))
+    for module in (start_guard, guard):
+        monkeypatch.setattr(module, "read_membership", lambda: Membership(5, quorate=True))
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: True)
     monkeypatch.setattr(start_guard, "local_node_name", lambda: "node1")
     monkeypatch.setattr(start_guard, "REFUSED_START_DIR", tmp_path)
@@ -120,7 +122,8 @@ def test_only_a_cib_of_this_membership_proves_the_join(
 
 
 def test_nothing_starts_without_quorum(refused, monkeypatch):
-    monkeypatch.setattr(start_guard, "read_membership", lambda: Membership(5, quorate=False))
+    for module in (start_guard, guard):
+        monkeypatch.setattr(module, "read_membership", lambda: Membership(5, quorate=False))
     with pytest.raises(SlipwayError, match="no cluster with quorum"):
         start_vm(Memory(), managed=["vm-web"], ring=5, root={"dc-uuid": "1"})
 

@@ -60,5 +60,5 @@ def test_only_programs_wait_for_what_may_be_a_server(tmp_path):
     volume = FileVolume(storage="nas", name="a", folder=tmp_path / "link")
     steps = (*volume.plan_allocate(MIB), *volume.plan_delete(VolumeInfo(0, "inode 1")))
     lines = [y for x in steps for y in (x.argv, x.undo, *(z.argv for z in x.preconditions)) if y]
-    assert {line[0] for line in lines} == {"install", "mv", "qemu-img", "rm", "stat", "sync"}
+    assert {x[0] for x in lines} == {"install", "mv", "qemu-img", "rm", "stat", "sync", "virsh"}
     assert not any(isinstance(line, LibraryCall) for line in lines)

@@ -15,7 +15,7 @@ from agent.monitoring.overview.problems import node as problems
 from agent.service.reconcile import runs
 from agent.service.reconcile.catalogue import RECONCILERS
 from tests.unit.agent.access.sign_in.conftest import NAMES
-from tests.unit.agent.access.sign_in.test_second_factors import (
+from tests.unit.agent.access.sign_in.root_secret import (
     OLD,
     ROOT,
     enrol,

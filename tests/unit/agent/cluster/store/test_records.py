@@ -82,15 +82,13 @@ def test_a_transaction_changes_everything_or_nothing(store, conflict):
     assert store.texts() == (seen | conflict if conflict else {"counter-a": "2", "note-c": ""})
 
 
-def test_a_deleted_record_is_gone_even_before_it_is_purged(cib, monkeypatch):
+def test_a_deleted_record_is_gone_even_before_it_is_purged(cib):
     cib.commit({"note-a": "1", "note-b": "2"})
-    with monkeypatch.context() as patch:
-        patch.setattr(cib_module, "_purge_tombstones", lambda: None)
-        cib.commit({"note-a": None, "note-b": None})
+    cib.commit({"note-a": None, "note-b": None})
     assert cib.texts() == {}
     assert not cib.compare_and_swap("note-a", "", "x")
     assert cib.create("note-a", "new")
-    cib.commit({"note-c": None})
+    cib_module.purge_tombstones()
     assert [each.get("id") for each in cib_module.read_section("crm_config")] == ["slipway-note-a"]
 
 

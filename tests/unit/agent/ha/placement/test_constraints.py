@@ -268,5 +268,5 @@ def test_a_new_guest_has_its_candidates_at_once_or_is_refused(large, monkeypatch
 def test_a_guest_with_another_constraint_gets_all_nodes_in_one_write(large, monkeypatch):
     monkeypatch.setattr(enforcement, "MAX_DELETIONS", 1)
     run(["crm_resource", "-r", "vm-a", "--ban", "--node", "node9"])
-    enforcement._try_update({})
+    enforcement._try_update({}, ClusterSnapshot())
     assert list(large.candidates) == ["vm-b"]
