@@ -58,7 +58,7 @@ def read_configuration(known: ElementTree.Element | None = None) -> ElementTree.
     whole = read_root()
     version = parse_version(whole)
     if known is None or parse_version(known) != version:
-        known = read_saved()
+        known = read_saved(SAVED)
     if known is not None and parse_version(known) == version:
         whole.extend(known.iterfind("configuration"))
     else:
@@ -72,7 +72,7 @@ def read_root() -> ElementTree.Element:
     return ElementTree.Element("cib", ElementTree.fromstring(output).attrib)
 
 
-def read_saved(path: Path = SAVED) -> ElementTree.Element | None:
+def read_saved(path: Path) -> ElementTree.Element | None:
     """Read the CIB that Pacemaker has saved on this node's disk, which may be out of date."""
     with suppress(FileNotFoundError, PermissionError, ElementTree.ParseError):
         return ElementTree.parse(path).getroot()

@@ -26,7 +26,7 @@ def reconcile_records() -> list[str]:
     """Update each watcher's digests. Raises TransientError while the saved CIB is behind."""
     try:
         live = cib.parse_version(cib.read_root())
-        saved = cib.read_saved()
+        saved = cib.read_saved(cib.SAVED)
         is_behind = saved is None or cib.parse_version(saved) < live
         root = cib.read_configuration() if saved is None or is_behind else saved
     except CommandFailed:
@@ -51,7 +51,7 @@ def update_records(_changed: Collection[Path]) -> list[str]:
 
 def _wait_until_saved(version: tuple[int, int]) -> bool:
     def is_saved() -> bool:
-        saved = cib.read_saved()
+        saved = cib.read_saved(cib.SAVED)
         return saved is not None and cib.parse_version(saved) >= version
 
     return poll_until(bool, is_saved, SAVING_SECONDS)

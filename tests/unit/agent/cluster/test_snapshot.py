@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from functools import partial
 
 import pytest
 
@@ -54,7 +53,7 @@ def test_the_saved_file_and_an_earlier_reading_serve_only_while_they_are_current
 ):
     cib.replace("a", "1")
     saved = shutil.copy(tmp_path / "cib.xml", tmp_path / "saved.xml")
-    monkeypatch.setattr(module, "read_saved", partial(module.read_saved, saved))
+    monkeypatch.setattr(module, "SAVED", saved)
     cluster = ClusterSnapshot()
     assert cluster.texts() == {"a": "1"} and queries == [ROOT]
     cib.replace("a", "2")
