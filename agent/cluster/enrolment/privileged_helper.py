@@ -162,23 +162,34 @@ class PrivilegedHelper:
                 return decision
             enrolment = known.enrolment(request.id)
             if decision:
-                if enrolment and enrolment.replace and node in view.members:
-                    secrets = import_module(features.KNOWN_SECRETS)
-                    secrets.record_known_secrets(node, self.shared, view.device)
-                    REPLACEMENTS[node].write(self.shared, True)
+                self._note_replacement(view, enrolment)
                 try:
                     self._add(view, certificate, request.pcsd_token)
                 except PcsError as error:
                     # An authenticated node may see the reason.
                     raise TransientError(f"pcs could not add {node}: {error.message}") from error
-                log.info("%s is a member now", node)
-            if enrolment and enrolment.node == node:
+            is_enrolled = enrolment is not None and enrolment.node == node
+            try:
+                if decision:
+                    self._wait_online(node)
+                    log.info("%s is a member now", node)
+            finally:
+                # Revoke the certificates of the server that previously had this name. A node that
+                # comes online after the timeout does not ask again.
+                if is_enrolled:
+                    earlier = known.earlier(node, certificate.serial_number, digest)
+                    records.revoke_certificates(self.shared, earlier)
+            if is_enrolled:
                 records.delete_token_records(self.shared, request.id)
-                # Revoke the certificates of the server that previously had this name.
-                records.revoke_certificates(
-                    self.shared, known.earlier(node, certificate.serial_number, digest)
-                )
         return self._share_key(known, node, request.certificate)
+
+    def _note_replacement(
+        self, view: MembershipSnapshot, enrolment: records.PendingEnrolment | None
+    ) -> None:
+        if enrolment and enrolment.replace and enrolment.node in view.members:
+            secrets = import_module(features.KNOWN_SECRETS)
+            secrets.record_known_secrets(enrolment.node, self.shared, view.device)
+            REPLACEMENTS[enrolment.node].write(self.shared, True)
 
     def _renew(self, request: RenewCommand) -> EnrolmentResponse:
         certificate = self._own(request.certificate)
@@ -225,7 +236,6 @@ class PrivilegedHelper:
         if view.device:
             qdevice_certificates.redirect_pcs_requests(self.pcsd, view.device)
         self.pcsd.add_node(node, addresses)
-        self._wait_online(node)
 
     def _wait_online(self, node: str) -> None:
         if not poll_until(bool, lambda: node in self.look().online, ONLINE_SECONDS, POLL_SECONDS):

@@ -239,6 +239,20 @@ def test_the_machine_that_was_replaced_is_no_member_any_more(lab: Lab) -> None:
     assert lab.ask(RenewCommand(certificate=new.certificate)).status == 200
 
 
+def test_a_replacement_that_comes_online_late_still_revokes_its_predecessor(lab: Lab) -> None:
+    old = Node(lab.token())
+    old.enrol(lab)
+    old.ready(lab)
+    lab.off.add("node2")
+    new = Node(lab.token(replace=True))
+    new.enrol(lab)
+    assert new.ready(lab).status == 503
+    known = TrustRecords(lab.shared.texts())
+    serial = authority.load_certificate(old.certificate).serial_number
+    assert [each.serial for each in known.revocations()] == [serial]
+    assert not known.abandoned(known.enrolment(new.token.id), ["node1", "node2"])
+
+
 @pytest.mark.parametrize("is_member", [True, False])
 def test_what_a_replaced_member_knows_is_listed(lab: Lab, is_member: bool) -> None:
     if is_member:
