@@ -19,8 +19,8 @@ RECORD = f"crm_attribute --name bare --update {FRESH}"
 RESOURCE = "crm_resource --resource bare"
 ROLE = f"{RESOURCE} --meta --set-parameter target-role --parameter-value"
 RUNS = f"{RESOURCE} --locate 2>&1 | grep -q 'is running'"
-# crm_resource also locates a resource whose start is pending.
-STARTED = "crm_mon -1 --output-as=xml | grep 'id=.bare.*role=.Started' | grep -qv pending="
+# crm_resource also locates a resource whose start is pending. The space excludes `target_role`.
+STARTED = "crm_mon -1 --output-as=xml | grep 'id=.bare.* role=.Started' | grep -qv pending="
 UNTIL_IT_RUNS = f"until {STARTED}; do sleep 0.1; done"
 # Pacemaker may stop the VM first.
 BARE_STOP = f"{ROLE} Stopped; virsh destroy bare || true; while {RUNS}; do sleep 0.1; done"
