@@ -20,6 +20,7 @@ from pydantic import TypeAdapter
 
 from agent.cluster.store import digests
 from agent.core import event_log
+from agent.core.file_cache import identify_version
 from agent.core.files import open_private, write_atomically
 from agent.monitoring.inventory import runtime
 
@@ -39,7 +40,7 @@ def read_cached(
     Raises OSError, and the errors of `read`, which are not cached.
     """
     runtime.FOLDER.mkdir(mode=0o700, parents=True, exist_ok=True)
-    # Each mark has its own file, so that nobody waits for a reading that is already outdated.
+    # Each mark has its own file, so that no caller waits for a reading that is outdated.
     path = runtime.FOLDER / f"{name}.cached.{hashlib.sha256(repr(mark).encode()).hexdigest()}"
     with open(path, "a+b", buffering=0, opener=open_private) as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -85,9 +86,4 @@ def read_change_mark() -> object:
 
 def read_mark(paths: Iterable[Path]) -> object:
     """Return a value that differs when one of the paths has changed, appeared or gone."""
-    found = []
-    for path in paths:
-        with suppress(FileNotFoundError):
-            status = path.stat()
-            found.append((status.st_ino, status.st_size, status.st_mtime_ns))
-    return found
+    return [version for version in map(identify_version, paths) if version]

@@ -131,11 +131,6 @@ def read_status_xml() -> str:
     return run_query("crm_mon", "--one-shot", "--output-as=xml", "--inactive")
 
 
-def read_resources() -> tuple[ResourceState, ...]:
-    """Read the state of all resources. Raises CommandFailed, CommandTimeout."""
-    return parse_resources(ElementTree.fromstring(read_status_xml()))
-
-
 def parse_status(xml: str) -> PacemakerView:
     """Parse crm_mon's XML."""
     return parse_view(ElementTree.fromstring(xml))
